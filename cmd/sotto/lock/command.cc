@@ -19,6 +19,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/status_macros.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
 
@@ -151,19 +152,18 @@ ListView LockVotersView(const api::LeaseOverview& overview) {
 }
 
 // `part` is "leases" or "voters". JSON output has both.
-int ListLocks(Context& context, const char* part, ListView (*view_of)(const api::LeaseOverview&)) {
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  auto response = client->Call(api::kGetLeases);
-  if (!response.ok()) return context.Fail(response.status());
+absl::StatusOr<int> ListLocks(Context& context, const char* part,
+                              ListView (*view_of)(const api::LeaseOverview&)) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  SOTTO_ASSIGN_OR_RETURN(auto response, client.Call(api::kGetLeases));
   if (context.format() != Format::kJson) {
-    boost::json::value rows = api::ToJson(response->data).at(part);
-    response->json.as_object()["data"] = std::move(rows);
+    boost::json::value rows = api::ToJson(response.data).at(part);
+    response.json.as_object()["data"] = std::move(rows);
   }
-  const std::string& state = response->data.state;
-  const int exit = PrintList(context, response->json, view_of(response->data));
-  if (state != "ok") context.Note(StateMessage(response->data));
-  if (const auto& names = response->data.without_setting; !names.empty()) {
+  const std::string& state = response.data.state;
+  const int exit = PrintList(context, response.json, view_of(response.data));
+  if (state != "ok") context.Note(StateMessage(response.data));
+  if (const auto& names = response.data.without_setting; !names.empty()) {
     context.Note("Locks still work, but these members lack locks.granted_by = \"database\": " +
                  JoinWords(names) + ". See `sotto explain LOCK_SETTING_MISSING`.");
   }
@@ -184,19 +184,18 @@ bool AwaitMovedHolders(const ApiClient& client, Instant wait_ends, Instant give_
   return true;
 }
 
-int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+absl::StatusOr<int> NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
   CostPrompt cost(context);
   // A reset has already asked.
   if (!request.reset_token_floor &&
-      !cost.Confirm(*client, {.voters = absl::StrJoin(request.voters, ",")},
+      !cost.Confirm(client, {.voters = absl::StrJoin(request.voters, ",")},
                     "Replace the voters?")) {
     return context.Fail(context.NotConfirmed());
   }
-  client->set_timeout_s(context.TimeoutOr(kVoterChangeTimeoutS));
-  const Instant give_up = BootNow() + api::LeaseDuration(client->timeout_s());
-  auto response = client->Call(api::kPostLeaseVoters, request);
+  client.set_timeout_s(context.TimeoutOr(kVoterChangeTimeoutS));
+  const Instant give_up = BootNow() + api::LeaseDuration(client.timeout_s());
+  auto response = client.Call(api::kPostLeaseVoters, request);
   if (!response.ok()) {
     Complaint complaint = ComplaintOf(response.status());
     if (complaint.code == codes::kLockChangeUnfinished) complaint.exit = kExitPartial;
@@ -206,8 +205,8 @@ int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
   if (response->data.wait_s > 0 && !request.reset_token_floor) {
     context.Note(absl::StrCat("Waiting up to ", std::ceil(response->data.wait_s),
                               " s for the holders to move to the new voters."));
-    client->set_timeout_s(2);
-    if (!AwaitMovedHolders(*client, BootNow() + api::LeaseDuration(response->data.wait_s),
+    client.set_timeout_s(2);
+    if (!AwaitMovedHolders(client, BootNow() + api::LeaseDuration(response->data.wait_s),
                            give_up)) {
       return context.Fail(Complaint{
           kExitPartial,
@@ -229,7 +228,7 @@ int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
   return PrintDone(context, *response, text);
 }
 
-int ResetLockVoters(Context& context, const LockFlags& flags) {
+absl::StatusOr<int> ResetLockVoters(Context& context, const LockFlags& flags) {
   if (flags.token_floor < 0) {
     return LockUsage(context, "a reset needs --token-floor, a number above every token used so far",
                      "sotto lock voters reset --help");
@@ -276,7 +275,7 @@ void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
       .ListOfWords("--gone", &flags->gone, "NAME",
                    "A former voter that is stopped for good, and need not answer")
       .Switch("--allow-ephemeral", &flags->allow_ephemeral, kAllowEphemeral)
-      .Run([&context, flags] { return ResetLockVoters(context, *flags); });
+      .RunWith(ResetLockVoters, flags);
 }
 
 }  // namespace

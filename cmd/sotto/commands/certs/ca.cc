@@ -113,12 +113,10 @@ void PrintStatus(const api::CaStatus& data, std::ostream& out) {
   if (!data.problem.empty()) out << "This host cannot continue: " << data.problem << '\n';
 }
 
-int RunStatus(Context& context) {
-  const auto client = ClientOf(context);
-  if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Call(api::kGetCa);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintOne(context, *envelope, [&](std::ostream& out) { PrintStatus(envelope->data, out); });
+absl::StatusOr<int> RunStatus(Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, ClientOf(context));
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetCa));
+  return PrintOne(context, envelope, [&](std::ostream& out) { PrintStatus(envelope.data, out); });
 }
 
 // ---- the recovery file --------------------------------------------------------------------------
@@ -162,22 +160,19 @@ std::string RecoveryLine(const std::string& path) {
   return "The recovery file " + path + " contains the CA key. Move it off this host.";
 }
 
-int RunExport(Context& context, const CaFlags& flags) {
-  const auto client = ClientOf(context);
-  if (!client.ok()) return context.Fail(client.status());
+absl::StatusOr<int> RunExport(Context& context, const CaFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, ClientOf(context));
   if (flags.recovery == "-") {
-    auto answer = client->Call(api::kPostCaRecovery);
-    if (!answer.ok()) return context.Fail(answer.status());
-    context.out() << answer->data.recovery << std::flush;
-    WipeText(&answer->data.recovery);
+    SOTTO_ASSIGN_OR_RETURN(auto answer, client.Call(api::kPostCaRecovery));
+    context.out() << answer.data.recovery << std::flush;
+    WipeText(&answer.data.recovery);
     return kExitOk;
   }
-  const auto file = ExportRecovery(context, *client, flags.recovery);
-  if (!file.ok()) return context.Fail(file.status());
+  SOTTO_ASSIGN_OR_RETURN(const auto file, ExportRecovery(context, client, flags.recovery));
   return PrintDone(context,
                    LocalEnvelope("sotto.ca_export/1",
-                                 {{"fingerprint", file->fingerprint}, {"recovery", file->path}}),
-                   RecoveryLine(file->path));
+                                 {{"fingerprint", file.fingerprint}, {"recovery", file.path}}),
+                   RecoveryLine(file.path));
 }
 
 // ---- rotate -------------------------------------------------------------------------------------
@@ -320,24 +315,22 @@ int PrintFinished(Context& context, api::Response<api::CaStatus> envelope, const
   });
 }
 
-int RunRotate(Context& context, const CaFlags& flags) {
+absl::StatusOr<int> RunRotate(Context& context, const CaFlags& flags) {
   if (flags.compromised && !flags.lock_out.empty()) {
     return context.Fail(
         Complaint{kExitUsage, codes::kUsage,
                   "--compromised locks out every other host, so it does not take --yes-lock-out"});
   }
-  const auto client = ClientOf(context);
-  if (!client.ok()) return context.Fail(client.status());
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, ClientOf(context));
   if (flags.compromised &&
       !context.Confirm("This host will treat every other host as dead until it rejoins, and will "
                        "run its event handlers for them. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
-  absl::StatusOr<RecoveryFile> file = Begin(context, *client, flags);
-  if (!file.ok()) return context.Fail(file.status());
-  const auto envelope = WatchCa(context, *client);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const api::CaStatus& data = envelope->data;
+  absl::StatusOr<RecoveryFile> file = Begin(context, client, flags);
+  if (!file.ok()) return file.status();
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, WatchCa(context, client));
+  const api::CaStatus& data = envelope.data;
   if (!file->path.empty() && file->fingerprint != NewestOf(data) && data.phase != "resetting") {
     context.Note("Another rotation has won, so " + file->path + " is obsolete and was removed.");
     unlink(file->path.c_str());
@@ -345,10 +338,10 @@ int RunRotate(Context& context, const CaFlags& flags) {
   }
   if (!IsFinished(data)) return context.Fail(Unfinished(data));
   if (file->path.empty() && (!file->fingerprint.empty() || !flags.recovery.empty())) {
-    file = ExportRecovery(context, *client, flags.recovery);
-    if (!file.ok()) return context.Fail(WithLine(file.status(), "state", "the CA was replaced"));
+    file = ExportRecovery(context, client, flags.recovery);
+    if (!file.ok()) return WithLine(file.status(), "state", "the CA was replaced");
   }
-  return PrintFinished(context, *envelope, flags, *file);
+  return PrintFinished(context, envelope, flags, *file);
 }
 
 }  // namespace
@@ -384,7 +377,7 @@ void AddCa(Verb& root) {
       .Text("--recovery", &flags->recovery, "FILE", recovery_help)
       .Example("sotto ca export --recovery edge.recovery", "Replace a lost or obsolete file")
       .Example("sotto ca export --recovery -", "Write the file to standard output")
-      .Run([&context, flags] { return RunExport(context, *flags); });
+      .RunWith(RunExport, flags);
 }
 
 }  // namespace sotto::cli

@@ -231,41 +231,35 @@ absl::StatusOr<std::vector<std::string>> FilesOf(const CertsPlaces& places) {
   return files;
 }
 
-int RunMembers(Context& context) {
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Call(api::kGetMemberCerts);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintList(context, envelope->json, MemberCertificatesView(envelope->data));
+absl::StatusOr<int> RunMembers(Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetMemberCerts));
+  return PrintList(context, envelope.json, MemberCertificatesView(envelope.data));
 }
 
-int RunList(Context& context, const CertsFlags& flags) {
+absl::StatusOr<int> RunList(Context& context, const CertsFlags& flags) {
   std::vector<CertificateRow> shown;
   ListView view = CertificatesView(shown);
   view.empty = "No certificates found";
   if (flags.running) {
-    const auto client = context.Client();
-    if (!client.ok()) return context.Fail(client.status());
-    const auto envelope = client->Call(api::kGetCerts);
-    if (!envelope.ok()) return context.Fail(envelope.status());
-    for (const api::Certificate& certificate : envelope->data) shown.push_back({certificate});
-    return PrintList(context, envelope->json, view);
+    SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+    SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetCerts));
+    for (const api::Certificate& certificate : envelope.data) shown.push_back({certificate});
+    return PrintList(context, envelope.json, view);
   }
-  const auto places = PlacesOf(context, flags);
-  if (!places.ok()) return context.Fail(places.status());
-  const auto files = FilesOf(*places);
-  if (!files.ok()) return context.Fail(files.status());
+  SOTTO_ASSIGN_OR_RETURN(const auto places, PlacesOf(context, flags));
+  SOTTO_ASSIGN_OR_RETURN(const auto files, FilesOf(places));
   std::vector<Found> found;
   bool complete = true;
-  for (const std::string& file : *files) {
-    const auto all = ReadInUse(file, *places);
+  for (const std::string& file : files) {
+    const auto all = ReadInUse(file, places);
     complete = complete && all.ok();
     if (all.ok()) found.insert(found.end(), all->begin(), all->end());
     const bool is_hidden =
         IsVariableSource(file) ? !CheckSecretSource(file).ok() : MustHidePath(file);
     if (!all.ok()) found.push_back({is_hidden ? "…" : file, nullptr, std::nullopt});
   }
-  complete = MarkRevoked(context, places->lists, {}, &found) && complete;
+  complete = MarkRevoked(context, places.lists, {}, &found) && complete;
   json::array rows;
   for (const Found& one : found) {
     rows.push_back(
@@ -313,21 +307,19 @@ void PrintCertificate(std::ostream& out, const json::object& one) {
   }
 }
 
-int RunShow(Context& context, const CertsFlags& flags) {
-  const auto places = PlacesOf(context, flags);
-  if (!places.ok()) return context.Fail(places.status());
-  const std::string path = CertificatePath(flags.file, *places);
+absl::StatusOr<int> RunShow(Context& context, const CertsFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto places, PlacesOf(context, flags));
+  const std::string path = CertificatePath(flags.file, places);
   // A path means exactly that file.
   const bool is_path = path == flags.file;
-  if (is_path && IsReplaced(path, *places)) {
+  if (is_path && IsReplaced(path, places)) {
     context.Note("The node no longer uses this certificate. Its renewed one is in " +
-                 places->renewed_file + ".");
+                 places.renewed_file + ".");
   }
-  auto found = is_path ? ReadFile(path) : ReadInUse(path, *places);
-  if (!found.ok()) return context.Fail(found.status());
-  std::vector<std::string> lists = places->lists;
-  std::vector<std::string> bundles = places->files;
-  for (const std::string& folder : {FolderOf(path), places->folders.front()}) {
+  SOTTO_ASSIGN_OR_RETURN(auto found, is_path ? ReadFile(path) : ReadInUse(path, places));
+  std::vector<std::string> lists = places.lists;
+  std::vector<std::string> bundles = places.files;
+  for (const std::string& folder : {FolderOf(path), places.folders.front()}) {
     bundles.push_back(folder + "/ca.crt");
     if (FileExists(folder + "/ca.crl")) lists.push_back(folder + "/ca.crl");
   }
@@ -339,9 +331,9 @@ int RunShow(Context& context, const CertsFlags& flags) {
       if (one.certificate->IsAuthority()) authorities.push_back(one.certificate);
     }
   }
-  MarkRevoked(context, lists, std::move(authorities), &*found);
+  MarkRevoked(context, lists, std::move(authorities), &found);
   std::vector<json::object> all;
-  for (const Found& one : *found) all.push_back(CertificateJson(one));
+  for (const Found& one : found) all.push_back(CertificateJson(one));
   json::object first = all.front();
   if (all.size() > 1) first["others"] = json::array(all.begin() + 1, all.end());
   const json::value envelope = LocalEnvelope("sotto.cert/1", std::move(first));
@@ -366,7 +358,7 @@ void AddCerts(Verb& root) {
                "Create a CA on the machine that will keep it")
       .Example("sotto certs issue gw-1 gw-2 gw-3", "Issue one certificate for each node")
       .Example("sotto certs ls", "List the certificates on this host")
-      .Run([&context] { return RunMembers(context); });
+      .RunWith(RunMembers);
   Verb ca = verb.Sub("ca", "Manage a CA that is kept in a directory");
   ca.Example("sotto certs ca create --cluster edge-prod --dir ./pki", "Create a CA in ./pki");
   ca.Sub("create", "Create a CA and write ca.crt and ca.key")
@@ -377,7 +369,7 @@ void AddCerts(Verb& root) {
       .Number("--days", &flags->ca_days, 1, 36'500, "N",
               "Days until the CA expires (default: 7300)")
       .Example("sotto certs ca create --cluster edge-prod --dir ./pki", "Create a CA in ./pki")
-      .Run([&context, flags] { return RunCreateCa(context, *flags); });
+      .RunWith(RunCreateCa, flags);
   verb.Sub("issue", "Issue a certificate and a private key for each named node")
       .Words("NAME", &flags->names, 1, 256, "Node name")
       .Text("--dir", &flags->dir, "DIR", dir_help)
@@ -391,7 +383,7 @@ void AddCerts(Verb& root) {
               "Days until the certificate expires (default: 800)")
       .Example("sotto certs issue gw-1 --dir ./pki", "Write ./pki/gw-1.crt and ./pki/gw-1.key")
       .Example("sotto certs issue gw-1 --renew --dir ./pki", "Replace both files with new ones")
-      .Run([&context, flags] { return RunIssue(context, *flags); });
+      .RunWith(RunIssue, flags);
   verb.Sub("revoke", "Add certificates to the revocation list ca.crl")
       .Words("NAME|SERIAL|FILE", &flags->names, 0, 256,
              "Certificates to revoke; a node name selects all known certificates of that node "
@@ -401,7 +393,7 @@ void AddCerts(Verb& root) {
               "Days until the revocation list must be renewed (default: until the CA expires)")
       .Example("sotto certs revoke gw-2 --dir ./pki",
                "Add the certificates of gw-2 to ./pki/ca.crl")
-      .Run([&context, flags] { return RunRevoke(context, *flags); });
+      .RunWith(RunRevoke, flags);
   const std::string look_help =
       "Directory to read (default: the configured files and /etc/sotto/pki)";
   verb.Sub("ls", "List the certificates of this node or of a directory")
@@ -414,7 +406,7 @@ void AddCerts(Verb& root) {
       .Word("FILE", &flags->file, true, "A path, or the name of a certificate in the directory")
       .Text("--dir", &flags->look_dir, "DIR", look_help)
       .Example("sotto certs show gw-1 --dir ./pki", "Show ./pki/gw-1.crt")
-      .Run([&context, flags] { return RunShow(context, *flags); });
+      .RunWith(RunShow, flags);
 }
 
 }  // namespace sotto::cli

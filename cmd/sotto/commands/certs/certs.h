@@ -50,7 +50,7 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority);
 absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir);
 std::vector<std::string> FormerCertificates(const std::string& dir, const std::string& name);
 
-int RunCreateCa(Context& context, const CertsFlags& flags);
+absl::StatusOr<int> RunCreateCa(Context& context, const CertsFlags& flags);
 int RunIssue(Context& context, const CertsFlags& flags);
 int RunRevoke(Context& context, const CertsFlags& flags);
 

@@ -80,14 +80,13 @@ using DirPtr = std::unique_ptr<DIR, decltype([](DIR* folder) { closedir(folder);
 
 }  // namespace
 
-int RunCreateCa(Context& context, const CertsFlags& flags) {
+absl::StatusOr<int> RunCreateCa(Context& context, const CertsFlags& flags) {
   if (flags.cluster.empty()) {
     Complaint complaint{
         kExitUsage, codes::kUsage, "\"sotto certs ca create\" needs --cluster NAME", {}};
     return context.Fail(complaint.Add("do", "sotto certs ca create --cluster edge-prod"));
   }
-  const absl::Status status = CreateCa(flags);
-  if (!status.ok()) return context.Fail(status);
+  SOTTO_RETURN_IF_ERROR(CreateCa(flags));
   const std::string stem = flags.dir + "/ca";
   const json::value envelope = LocalEnvelope(
       "sotto.ca/1",

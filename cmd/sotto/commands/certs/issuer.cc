@@ -146,17 +146,15 @@ absl::StatusOr<api::Response<api::IssuerAdded>> PostIssuer(Context& context,
   return client.Call(api::kPostIssuer, {.name = name});
 }
 
-int RunAddThisNode(Context& context, const IssuerFlags& flags) {
-  const absl::StatusOr<Config> config = LoadSettings(context);
-  if (!config.ok()) return context.Fail(config.status());
-  const absl::Status status = Install(context, *config, flags);
-  if (!status.ok()) return context.Fail(status);
+absl::StatusOr<int> RunAddThisNode(Context& context, const IssuerFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+  SOTTO_RETURN_IF_ERROR(Install(context, config, flags));
   // This only saves a few seconds: the daemon also finds the key without being asked.
-  ApiClient(config->admin.socket, 5)
-      .Call(api::kPostIssuer, {.name = config->node.name})
+  ApiClient(config.admin.socket, 5)
+      .Call(api::kPostIssuer, {.name = config.node.name})
       .status()
       .IgnoreError();
-  const std::string folder = AuthorityFolderIn(config->node.state_dir);
+  const std::string folder = AuthorityFolderIn(config.node.state_dir);
   const int exit =
       PrintDone(context, LocalEnvelope("sotto.issuer/1", {{"folder", folder}, {"changed", true}}),
                 "This node is now an issuer: it renews certificates and can invite hosts.");
@@ -164,7 +162,7 @@ int RunAddThisNode(Context& context, const IssuerFlags& flags) {
   return exit;
 }
 
-int RunAddMember(Context& context, const IssuerFlags& flags) {
+absl::StatusOr<int> RunAddMember(Context& context, const IssuerFlags& flags) {
   if (!flags.recovery.empty() || flags.dir != IssuerFlags().dir) {
     Complaint complaint{
         kExitUsage, codes::kUsage, "NAME cannot be combined with --recovery or --ca-dir", {}};
@@ -172,27 +170,25 @@ int RunAddMember(Context& context, const IssuerFlags& flags) {
         complaint.Add("do", "on an issuer: sotto issuer add " + ShellQuote(flags.name))
             .Add("do", "to install a CA key from a file on this node, omit NAME"));
   }
-  const auto envelope = PostIssuer(context, flags.name);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  if (envelope->complete) {
-    return PrintDone(context, *envelope,
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, PostIssuer(context, flags.name));
+  if (envelope.complete) {
+    return PrintDone(context, envelope,
                      flags.name +
                          " is an issuer: it has the CA key, renews certificates and can "
                          "invite hosts.");
   }
-  PrintDone(context, *envelope,
-            flags.name + " does not have the CA key yet. " + envelope->data.waiting_for + ".");
+  PrintDone(context, envelope,
+            flags.name + " does not have the CA key yet. " + envelope.data.waiting_for + ".");
   context.Note(
       "The request is recorded, and the daemons will finish it. Check with `sotto certs`.");
   return kExitPartial;
 }
 
-int RunRemoveIssuer(Context& context, const IssuerFlags& flags) {
-  absl::StatusOr<ApiClient> client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kTransferTimeoutS));
-  const auto envelope = client->Call(api::kPostIssuerRemove, {.allow_last = flags.allow_last});
-  if (!envelope.ok()) return context.Fail(api::ExplainOldDaemon(envelope.status()));
+absl::StatusOr<int> RunRemoveIssuer(Context& context, const IssuerFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(kTransferTimeoutS));
+  const auto envelope = client.Call(api::kPostIssuerRemove, {.allow_last = flags.allow_last});
+  if (!envelope.ok()) return api::ExplainOldDaemon(envelope.status());
   if (!envelope->data.changed) return PrintDone(context, *envelope, "This node is not an issuer.");
   CostPrompt(context).Print(envelope->data.warnings);
   const int exit = PrintDone(context, *envelope,
@@ -230,7 +226,7 @@ void AddIssuerVerbs(Verb& root) {
       .Switch("--yes-last-issuer", &flags->allow_last,
               "Delete the key even if no other issuer confirms that it has the key")
       .Example("sotto issuer remove", "On an issuer: make it an ordinary member")
-      .Run([&context, flags] { return RunRemoveIssuer(context, *flags); });
+      .RunWith(RunRemoveIssuer, flags);
 }
 
 }  // namespace sotto::cli

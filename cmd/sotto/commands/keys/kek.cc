@@ -34,12 +34,11 @@ absl::StatusOr<KekRef> GenerateKekFile(const std::string& file) {
   return kek;
 }
 
-int Generate(Context& context, const std::string& file) {
+absl::StatusOr<int> Generate(Context& context, const std::string& file) {
   if (file.empty() || file == "-")
     return FailWithoutFile(context, "sotto kek generate", "/etc/sotto/kek");
-  const auto kek = GenerateKekFile(file);
-  if (!kek.ok()) return context.Fail(kek.status());
-  const std::string id = ToString((*kek)->id());
+  SOTTO_ASSIGN_OR_RETURN(const auto kek, GenerateKekFile(file));
+  const std::string id = ToString(kek->id());
   const json::value envelope = LocalEnvelope("sotto.kek/1", {{"id", id}, {"file", file}});
   const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
   context.Note("Wrote a key-encryption key to " + file +
@@ -52,7 +51,6 @@ int Generate(Context& context, const std::string& file) {
 }  // namespace
 
 void AddKek(Verb& root) {
-  Context& context = root.context();
   const auto file = std::make_shared<std::string>();
   Verb verb = root.Sub("kek", "Manage the key-encryption key (KEK)")
                   .Details(
@@ -63,7 +61,7 @@ void AddKek(Verb& root) {
       .Text("--to", file.get(), "FILE", "File to create, with mode 0600 (required)")
       .Example("sotto kek generate --to /etc/sotto/kek",
                "Create a KEK and print its ID, such as LSfGgNInMfs")
-      .Run([&context, file] { return Generate(context, *file); });
+      .RunWith(Generate, file);
   AddKekStoreVerbs(verb);
 }
 

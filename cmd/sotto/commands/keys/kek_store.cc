@@ -124,13 +124,12 @@ void SayWhatToDo(Context& context, const KekSurvey& survey, bool is_lacked = fal
   }
 }
 
-int RunList(Context& context, const KekStoreFlags& flags) {
-  const auto looked = Look(context, flags);
-  if (!looked.ok()) return context.Fail(looked.status());
-  const json::value envelope = LocalEnvelope("sotto.keks/1", RowsOf(looked->survey));
-  const int exit = PrintList(context, envelope, KekView(looked->survey.keks));
-  SayWhatToDo(context, looked->survey);
-  return exit == kExitOk && IsMissing(looked->survey) ? kExitFailed : exit;
+absl::StatusOr<int> RunList(Context& context, const KekStoreFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto looked, Look(context, flags));
+  const json::value envelope = LocalEnvelope("sotto.keks/1", RowsOf(looked.survey));
+  const int exit = PrintList(context, envelope, KekView(looked.survey.keks));
+  SayWhatToDo(context, looked.survey);
+  return exit == kExitOk && IsMissing(looked.survey) ? kExitFailed : exit;
 }
 
 // What living members have loaded, added to the rows of the survey.
@@ -189,36 +188,35 @@ void PrintCheck(std::ostream& out, const KekSurvey& survey,
   }
 }
 
-int RunCheck(Context& context, const KekStoreFlags& flags) {
-  const auto looked = Look(context, flags);
-  if (!looked.ok()) return context.Fail(looked.status());
-  const auto holders = KekHolders::Ask(context, looked->target.cluster);
+absl::StatusOr<int> RunCheck(Context& context, const KekStoreFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto looked, Look(context, flags));
+  const auto holders = KekHolders::Ask(context, looked.target.cluster);
   json::array troubles;
-  for (const KekTrouble& trouble : looked->survey.troubles) {
+  for (const KekTrouble& trouble : looked.survey.troubles) {
     troubles.push_back(json::object{{"where", trouble.where},
                                     {"code", ErrorCode(trouble.status)},
                                     {"message", std::string(trouble.status.message())}});
   }
-  json::array rows = RowsOf(looked->survey);
+  json::array rows = RowsOf(looked.survey);
   json::value silent;
   bool is_lacked = false;
   if (holders) {
-    AddHolders(looked->survey, *holders, &rows);
+    AddHolders(looked.survey, *holders, &rows);
     const std::vector<std::string> names = holders->Silent();
     silent = json::array(names.begin(), names.end());
-    is_lacked = IsLackedByMembers(looked->survey, *holders);
+    is_lacked = IsLackedByMembers(looked.survey, *holders);
   }
-  const bool good = troubles.empty() && !IsMissing(looked->survey) && !is_lacked;
+  const bool good = troubles.empty() && !IsMissing(looked.survey) && !is_lacked;
   const json::value envelope =
-      LocalEnvelope("sotto.kek_check/1", {{"cluster", looked->target.cluster},
-                                          {"store", looked->target.shown},
+      LocalEnvelope("sotto.kek_check/1", {{"cluster", looked.target.cluster},
+                                          {"store", looked.target.shown},
                                           {"ok", good},
                                           {"keks", rows},
                                           {"troubles", std::move(troubles)},
                                           {"silent", silent}});
   const int exit = PrintOne(context, envelope,
-                            [&](std::ostream& out) { PrintCheck(out, looked->survey, holders); });
-  SayWhatToDo(context, looked->survey, is_lacked);
+                            [&](std::ostream& out) { PrintCheck(out, looked.survey, holders); });
+  SayWhatToDo(context, looked.survey, is_lacked);
   if (exit != kExitOk) return exit;
   if (!good) return kExitFailed;
   return holders && !holders->Silent().empty() ? kExitPartial : kExitOk;
@@ -279,48 +277,45 @@ std::string SentenceOf(const KekStoreFlags& flags, const StoreTarget& target,
          ToString(target.policy.keks->active()->id()) + rest;
 }
 
-int RunRekey(Context& context, const KekStoreFlags& flags) {
+absl::StatusOr<int> RunRekey(Context& context, const KekStoreFlags& flags) {
   if (!flags.backup.empty() && !flags.rollback.empty()) {
     Complaint complaint{
         kExitUsage, codes::kUsage, "--backup and --rollback cannot be used together", {}};
     return context.Fail(complaint.Add("do", "Pass either --backup FILE or --rollback FILE."));
   }
-  const absl::Status named = CheckMemberWords(flags.skip);
-  if (!named.ok()) return context.Fail(named);
-  const auto target = StoreTargetOf(context, flags.store);
-  if (!target.ok()) return context.Fail(target.status());
-  const auto report = Change(context, flags, *target);
-  if (!report.ok()) return context.Fail(report.status());
+  SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.skip));
+  SOTTO_ASSIGN_OR_RETURN(const auto target, StoreTargetOf(context, flags.store));
+  SOTTO_ASSIGN_OR_RETURN(const auto report, Change(context, flags, target));
   json::array skipped;
-  for (const auto& [where, why] : report->skipped) {
+  for (const auto& [where, why] : report.skipped) {
     skipped.push_back(json::object{{"where", where}, {"why", why}});
   }
-  if (!flags.backup.empty() && !report->backed_up && !flags.dry_run && report->changed == 0) {
+  if (!flags.backup.empty() && !report.backed_up && !flags.dry_run && report.changed == 0) {
     context.Note("No value needed a change, so the backup " + flags.backup + " was not written.");
   }
-  const json::value file = report->backed_up ? json::value(flags.backup) : json::value(nullptr);
+  const json::value file = report.backed_up ? json::value(flags.backup) : json::value(nullptr);
   const json::value envelope =
-      LocalEnvelope("sotto.kek_rekey/1", {{"cluster", target->cluster},
-                                          {"store", target->shown},
-                                          {"kek", ToString(target->policy.keks->active()->id())},
+      LocalEnvelope("sotto.kek_rekey/1", {{"cluster", target.cluster},
+                                          {"store", target.shown},
+                                          {"kek", ToString(target.policy.keks->active()->id())},
                                           {"dry_run", flags.dry_run},
                                           {"rollback", !flags.rollback.empty()},
-                                          {"changed", report->changed},
-                                          {"unchanged", report->as_they_were},
+                                          {"changed", report.changed},
+                                          {"unchanged", report.as_they_were},
                                           {"backup", file},
                                           {"skipped", std::move(skipped)}});
-  const int exit = PrintDone(context, envelope, SentenceOf(flags, *target, *report));
-  for (const auto& [where, why] : report->skipped) context.Note("Skipped " + where + ": " + why);
-  if (!report->new_row.empty()) {
+  const int exit = PrintDone(context, envelope, SentenceOf(flags, target, report));
+  for (const auto& [where, why] : report.skipped) context.Note("Skipped " + where + ": " + why);
+  if (!report.new_row.empty()) {
     context.Note(
         "Another program or cluster uses the table Systems, so the encrypted key goes to the row " +
-        report->new_row +
+        report.new_row +
         ". The row ClusterEncryptionKey keeps the same key unencrypted. Run `sotto keys "
         "rotate` afterwards to give the cluster its own key.");
   }
-  if (report->backed_up)
+  if (report.backed_up)
     context.Note("The previous values are saved in " + flags.backup + " (mode 0600).");
-  return exit == kExitOk && !report->skipped.empty() ? kExitPartial : exit;
+  return exit == kExitOk && !report.skipped.empty() ? kExitPartial : exit;
 }
 
 Verb& AddStoreFlags(Verb& verb, StoreFlags* flags) {
@@ -368,7 +363,7 @@ void AddKekStoreVerbs(Verb& kek) {
             "Restore the stored cluster keys from a file that --backup wrote")
       .Example("sotto kek rekey --backup kek-2026.backup",
                "Back up the current values, then re-encrypt them")
-      .Run([&context, flags] { return RunRekey(context, *flags); });
+      .RunWith(RunRekey, flags);
 }
 
 }  // namespace sotto::cli

@@ -65,21 +65,20 @@ absl::StatusOr<ClusterKeyRef> GenerateTo(const KeysFilesFlags& flags, const std:
   }
 }
 
-int GenerateKey(Context& context, const KeysFilesFlags& flags) {
+absl::StatusOr<int> GenerateKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "sotto keys generate");
-  const auto cluster =
-      ClusterOf(context, flags.store.cluster, "the key's fingerprint depends on the cluster name");
-  if (!cluster.ok()) return context.Fail(cluster.status());
-  const auto key = GenerateTo(flags, *cluster);
-  if (!key.ok()) return context.Fail(key.status());
-  const std::string id = ToString((*key)->id());
+  SOTTO_ASSIGN_OR_RETURN(
+      const auto cluster,
+      ClusterOf(context, flags.store.cluster, "the key's fingerprint depends on the cluster name"));
+  SOTTO_ASSIGN_OR_RETURN(const auto key, GenerateTo(flags, cluster));
+  const std::string id = ToString(key->id());
   const json::value envelope =
       LocalEnvelope("sotto.key/1", {{"id", id},
-                                    {"algorithm", std::string(ToString((*key)->algorithm()))},
-                                    {"cluster", *cluster},
+                                    {"algorithm", std::string(ToString(key->algorithm()))},
+                                    {"cluster", cluster},
                                     {"file", flags.to}});
   const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
-  context.Note("Wrote a key for cluster " + *cluster + " to " + flags.to +
+  context.Note("Wrote a key for cluster " + cluster + " to " + flags.to +
                " (mode 0600). For a new cluster, run this on each host: sotto keys import --from " +
                ShellQuote(flags.to) +
                ". For a running cluster, run it on one host with --prepared.");
@@ -274,60 +273,58 @@ void TellToRemove(Context& context, const KeysFilesFlags& flags, const std::stri
                ShellQuote(flags.from));
 }
 
-int ImportKeyPrepared(Context& context, const KeysFilesFlags& flags, const StoreTarget& target) {
-  const auto prepared = ImportPrepared(context, flags, target);
-  if (!prepared.ok()) return context.Fail(prepared.status());
-  const std::string id = ToString(prepared->id);
-  const std::string generation = std::to_string(prepared->generation);
+absl::StatusOr<int> ImportKeyPrepared(Context& context, const KeysFilesFlags& flags,
+                                      const StoreTarget& target) {
+  SOTTO_ASSIGN_OR_RETURN(const auto prepared, ImportPrepared(context, flags, target));
+  const std::string id = ToString(prepared.id);
+  const std::string generation = std::to_string(prepared.generation);
   const json::value envelope = LocalEnvelope("sotto.key/1", {{"id", id},
-                                                             {"generation", prepared->generation},
+                                                             {"generation", prepared.generation},
                                                              {"state", "prepared"},
                                                              {"cluster", target.cluster},
                                                              {"store", target.shown},
-                                                             {"created", !prepared->resumed}});
+                                                             {"created", !prepared.resumed}});
   const int exit = PrintDone(context, envelope,
-                             "Key " + id + (prepared->resumed ? " was already" : " is") +
+                             "Key " + id + (prepared.resumed ? " was already" : " is") +
                                  " PREPARED in " + target.shown + " as generation " + generation);
   context.Note("Run `sotto keys rotate` on this host to switch all members to this key.");
   TellToRemove(context, flags, "the rotation is done");
   return exit;
 }
 
-int ImportKey(Context& context, const KeysFilesFlags& flags) {
+absl::StatusOr<int> ImportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.from.empty()) {
     Complaint complaint{
         kExitUsage, codes::kUsage, "\"sotto keys import\" needs --from FILE, or --from -", {}};
     return context.Fail(complaint.Add("do", "sotto keys import --from cluster.key"));
   }
-  const auto target = UnlimitedStoreTargetOf(context, flags.store, "import a cluster key");
-  if (!target.ok()) return context.Fail(target.status());
-  const absl::Status made = MakeStoreFolder(context, *target);
-  if (!made.ok()) return context.Fail(made);
-  if (flags.prepared) return ImportKeyPrepared(context, flags, *target);
-  const auto stored = Import(context, flags, *target);
+  SOTTO_ASSIGN_OR_RETURN(const auto target,
+                         UnlimitedStoreTargetOf(context, flags.store, "import a cluster key"));
+  SOTTO_RETURN_IF_ERROR(MakeStoreFolder(context, target));
+  if (flags.prepared) return ImportKeyPrepared(context, flags, target);
+  const auto stored = Import(context, flags, target);
   if (ErrorCode(stored.status()) == codes::kKeyExists && !flags.replace) {
-    return context.Fail(
-        WithLine(stored.status(), "do",
-                 "To change the key of a running cluster: sotto keys import --from " +
-                     ShellQuote(flags.from) +
-                     " --prepared. Use --replace only if this host has the wrong key. It "
-                     "disconnects this host from all members that use its current key."));
+    return WithLine(stored.status(), "do",
+                    "To change the key of a running cluster: sotto keys import --from " +
+                        ShellQuote(flags.from) +
+                        " --prepared. Use --replace only if this host has the wrong key. It "
+                        "disconnects this host from all members that use its current key.");
   }
-  if (!stored.ok()) return context.Fail(stored.status());
+  if (!stored.ok()) return stored.status();
   const std::string id = ToString(stored->key->id());
   const json::value envelope = LocalEnvelope(
       "sotto.key/1",
       {{"id", id},
        {"algorithm", std::string(ToString(stored->key->algorithm()))},
-       {"cluster", target->cluster},
-       {"store", target->shown},
+       {"cluster", target.cluster},
+       {"store", target.shown},
        {"row", stored->row},
        {"kek", stored->kek ? json::value(ToString(*stored->kek)) : json::value(nullptr)},
        {"created", stored->created}});
   const int exit =
       PrintDone(context, envelope,
                 "Key " + id + (stored->created ? " is now stored" : " was already stored") +
-                    " in " + target->shown + ", row " + stored->row +
+                    " in " + target.shown + ", row " + stored->row +
                     (stored->kek ? ", encrypted with KEK " + ToString(*stored->kek) : ""));
   TellToRemove(context, flags, "no other host needs it");
   return exit;
@@ -346,26 +343,25 @@ absl::StatusOr<ClusterKeyRef> KeyInUse(const StoreTarget& target) {
   return stored.key;
 }
 
-int ExportKey(Context& context, const KeysFilesFlags& flags) {
+absl::StatusOr<int> ExportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "sotto keys export");
-  auto target = UnlimitedStoreTargetOf(context, flags.store, "export the cluster key");
-  if (!target.ok()) return context.Fail(target.status());
-  target->options.create = false;
-  const auto key = KeyInUse(*target);
-  if (!key.ok()) return context.Fail(key.status());
-  auto text = KeyRowText(**key, KeyPolicy{});
-  if (!text.ok()) return context.Fail(text.status());
+  SOTTO_ASSIGN_OR_RETURN(auto target,
+                         UnlimitedStoreTargetOf(context, flags.store, "export the cluster key"));
+  target.options.create = false;
+  SOTTO_ASSIGN_OR_RETURN(const auto key, KeyInUse(target));
+  auto text = KeyRowText(*key, KeyPolicy{});
+  if (!text.ok()) return text.status();
   const absl::Status written = WriteKeyFile(flags.to, *text);
   WipeText(&*text);
-  if (!written.ok()) return context.Fail(written);
-  const std::string id = ToString((*key)->id());
+  if (!written.ok()) return written;
+  const std::string id = ToString(key->id());
   const json::value envelope =
       LocalEnvelope("sotto.key/1", {{"id", id},
-                                    {"algorithm", std::string(ToString((*key)->algorithm()))},
-                                    {"cluster", target->cluster},
+                                    {"algorithm", std::string(ToString(key->algorithm()))},
+                                    {"cluster", target.cluster},
                                     {"file", flags.to}});
   const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
-  context.Note("Wrote the key of cluster " + target->cluster + " to " + flags.to +
+  context.Note("Wrote the key of cluster " + target.cluster + " to " + flags.to +
                " (mode 0600). On the new host, run: sotto keys import --from FILE. Then delete the "
                "file on both hosts: shred -u " +
                ShellQuote(flags.to));
@@ -389,7 +385,6 @@ int FailWithoutFile(Context& context, const std::string& command, const std::str
 }
 
 void AddKeysFiles(Verb& keys) {
-  Context& context = keys.context();
   const auto flags = std::make_shared<KeysFilesFlags>();
   keys.Sub("generate", "Write a new cluster key to a file and print its fingerprint")
       .Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)")
@@ -399,7 +394,7 @@ void AddKeysFiles(Verb& keys) {
             "Name of the cluster (default: node.cluster in the configuration)")
       .Example("sotto keys generate --to cluster.key --cluster edge-prod",
                "Create a key and print its fingerprint, such as 9f3c-21aa")
-      .Run([&context, flags] { return GenerateKey(context, *flags); });
+      .RunWith(GenerateKey, flags);
   Verb bring = keys.Sub("import", "Store a cluster key from a file in the database")
                    .Details("An existing key is not overwritten unless you pass --replace.");
   bring.Text("--from", &flags->from, "FILE",
@@ -416,7 +411,7 @@ void AddKeysFiles(Verb& keys) {
                "Store the key in the database that /etc/sotto/sottod.toml configures")
       .Example("sotto keys import --from cluster.key --replace",
                "Fix the error KEY_MISMATCH on this host")
-      .Run([&context, flags] { return ImportKey(context, *flags); });
+      .RunWith(ImportKey, flags);
   Verb copy =
       keys.Sub("export", "Write the active cluster key to a file, to import on another host");
   copy.Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)");
@@ -426,7 +421,7 @@ void AddKeysFiles(Verb& keys) {
             "encryption.kek in the configuration)")
       .Example("sotto keys export --to cluster.key",
                "Write the key to cluster.key and print its fingerprint")
-      .Run([&context, flags] { return ExportKey(context, *flags); });
+      .RunWith(ExportKey, flags);
 }
 
 }  // namespace sotto::cli

@@ -15,6 +15,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/status_macros.h"
 #include "store/tables/key_provenance.h"
 
 namespace sotto::cli {
@@ -93,15 +94,14 @@ std::string NoteText(const api::Key& row, bool may_stay_longer) {
   return absl::StrJoin(notes, "; ");
 }
 
-int ListKeys(Context& context, bool removed) {
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
-  const auto envelope = client->Call(api::kGetKeys, {.ask = true, .removed = removed});
-  if (!envelope.ok()) return context.Fail(envelope.status());
+absl::StatusOr<int> ListKeys(Context& context, bool removed) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope,
+                         client.Call(api::kGetKeys, {.ask = true, .removed = removed}));
   // Scripts read the TSV field names, so those stay as they were released.
   const bool is_tsv = context.format() == Format::kTsv;
-  const std::vector<api::Key>& rows = envelope->data;
+  const std::vector<api::Key>& rows = envelope.data;
   const auto state = [](const api::Key& key) { return absl::AsciiStrToUpper(key.state); };
   const auto frames = [](const api::Key& key) {
     return key.frames_sealed ? HumanCount(*key.frames_sealed) : "";
@@ -113,8 +113,8 @@ int ListKeys(Context& context, bool removed) {
   view.fields = {{"GEN", Cells(rows, &api::Key::generation)},
                  {"FINGERPRINT", Cells(rows, &api::Key::id)},
                  {"STATE", Cells(rows, state), Cells(rows, &api::Key::state)},
-                 PartOfKnown("HELD BY", *envelope, &api::Key::held_by),
-                 PartOfKnown(is_tsv ? "SEALS FOR" : "ACTIVE ON", *envelope, &api::Key::seals_for),
+                 PartOfKnown("HELD BY", envelope, &api::Key::held_by),
+                 PartOfKnown(is_tsv ? "SEALS FOR" : "ACTIVE ON", envelope, &api::Key::seals_for),
                  Minutes("CREATED", Cells(rows, &api::Key::created_at)),
                  Minutes("ACTIVATED", Cells(rows, &api::Key::activated_at)),
                  {.name = "BY", .text = Cells(rows, &api::Key::actor), .wide = true},
@@ -133,7 +133,7 @@ int ListKeys(Context& context, bool removed) {
                    (others == 1 ? " uses a separate database" : " use separate databases") +
                    ", and may have other old keys."};
   }
-  return PrintList(context, envelope->json, view);
+  return PrintList(context, envelope.json, view);
 }
 
 // The actor without a node's internal role: "leader (gw-1)" becomes "gw-1". The daemon reads the
@@ -169,14 +169,12 @@ std::string ShortDetail(const api::KeyChange& row) {
   return by + row.detail.substr(std::min(row.detail.find(';'), row.detail.size()));
 }
 
-int RunHistory(Context& context, int64_t limit) {
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
-  const auto envelope = client->Call(api::kGetKeyHistory, {.limit = limit});
-  if (!envelope.ok()) return context.Fail(envelope.status());
+absl::StatusOr<int> RunHistory(Context& context, int64_t limit) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetKeyHistory, {.limit = limit}));
   using Change = api::KeyChange;
-  const std::vector<Change>& rows = envelope->data;
+  const std::vector<Change>& rows = envelope.data;
   const auto time = [](const Change& row) {
     return ParseUtc(row.at) ? row.at.substr(0, 10) + " " + row.at.substr(11, 8) : row.at;
   };
@@ -192,16 +190,14 @@ int RunHistory(Context& context, int64_t limit) {
                   .wide = true},
                  {"DETAIL", Cells(rows, detail), Cells(rows, &Change::detail)}};
   view.empty = "No key changes are recorded.";
-  return PrintList(context, envelope->json, view);
+  return PrintList(context, envelope.json, view);
 }
 
-int RunVerify(Context& context, bool repair) {
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(3 * kQueryTimeoutS));  // the database may be far away
-  const auto envelope = client->Call(api::kPostKeyVerify, {.repair = repair});
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const std::vector<api::KeyCheck>& checks = envelope->data;
+absl::StatusOr<int> RunVerify(Context& context, bool repair) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(3 * kQueryTimeoutS));  // the database may be far away
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostKeyVerify, {.repair = repair}));
+  const std::vector<api::KeyCheck>& checks = envelope.data;
   const auto faults = static_cast<size_t>(std::ranges::count(checks, false, &api::KeyCheck::ok));
   const auto result = [](const api::KeyCheck& check) -> std::string {
     if (!check.ok) return "FAULT";
@@ -230,14 +226,13 @@ int RunVerify(Context& context, bool repair) {
              ? ""
              : " If the database was restored from a backup, run `sotto keys verify --repair`."));
   }
-  const int exit = PrintList(context, envelope->json, view);
+  const int exit = PrintList(context, envelope.json, view);
   return exit == kExitOk && faults > 0 ? kExitFailed : exit;
 }
 
 }  // namespace
 
 void AddKeysLs(Verb& keys) {
-  Context& context = keys.context();
   const auto removed = std::make_shared<bool>(false);
   keys.Sub("ls", "List the cluster keys, and how many members have and use each")
       .Details(
@@ -248,26 +243,24 @@ void AddKeysLs(Verb& keys) {
       .Example("sotto keys ls", "List the keys by generation and fingerprint")
       .Example("sotto keys ls -o wide",
                "Also show the times, creator, cipher, key-encryption key and encrypted frames")
-      .Run([&context, removed] { return ListKeys(context, *removed); });
+      .RunWith(ListKeys, removed);
 }
 
 void AddKeysVerify(Verb& keys) {
-  Context& context = keys.context();
   const auto repair = std::make_shared<bool>(false);
   keys.Sub("verify", "Check the keys in the database, and exit 1 if a check fails")
       .Switch("--repair", repair.get(),
               "Write this node's keys to a database that was restored from an old backup")
       .Example("sotto keys verify", "Compare the database with the keys that this node holds")
-      .Run([&context, repair] { return RunVerify(context, *repair); });
+      .RunWith(RunVerify, repair);
 }
 
 void AddKeysHistory(Verb& keys) {
-  Context& context = keys.context();
   const auto limit = std::make_shared<int64_t>(50);
   keys.Sub("history", "List who changed which key, newest first")
       .Number("--limit", limit.get(), 1, 10'000, "N", "Show at most N changes (default: 50)")
       .Example("sotto keys history --limit 10", "Show the last ten key changes")
-      .Run([&context, limit] { return RunHistory(context, *limit); });
+      .RunWith(RunHistory, limit);
 }
 
 }  // namespace sotto::cli

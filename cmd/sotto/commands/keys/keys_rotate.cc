@@ -19,6 +19,7 @@
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "cmd/sotto/rotation/rotation_view.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "store/tables/key_rows.h"
 
 namespace sotto::cli {
@@ -185,13 +186,11 @@ int Finish(Context& context, const RotationRecord& record, const RotationOrder& 
                   });
 }
 
-int RunRotate(Context& context, const KeysRotateFlags& flags) {
-  const auto retire_after = ParseRetireAfter(flags.retire_after);
-  if (!retire_after.ok()) return context.Fail(retire_after.status());
-  absl::Status named = CheckMemberWords(flags.skip);
-  named.Update(CheckMemberWords(flags.lock_out));
-  if (!named.ok()) return context.Fail(named);
-  if (flags.now && retire_after->value_or(0) != 0) {
+absl::StatusOr<int> RunRotate(Context& context, const KeysRotateFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto retire_after, ParseRetireAfter(flags.retire_after));
+  SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.skip));
+  SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.lock_out));
+  if (flags.now && retire_after.value_or(0) != 0) {
     Complaint complaint{
         kExitUsage, codes::kUsage, "--now cannot be combined with --retire-after", {}};
     return context.Fail(complaint.Add("do", "sotto keys rotate --now"));
@@ -203,12 +202,11 @@ int RunRotate(Context& context, const KeysRotateFlags& flags) {
   RotationOrder order;
   order.skip = flags.skip;
   order.timeout_s = context.TimeoutOr(kTimeoutS);
-  order.retire_after_s = flags.now ? std::optional<int64_t>(0) : *retire_after;
+  order.retire_after_s = flags.now ? std::optional<int64_t>(0) : retire_after;
   order.now = flags.now;
   order.lock_out = flags.lock_out;
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  ApiKeyCalls calls(*std::move(client), context.TimeoutOr(0));
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  ApiKeyCalls calls(std::move(client), context.TimeoutOr(0));
   if (flags.dry_run) return DryRun(context, calls, order);
   return Finish(context, Watch(context, calls, order), order);
 }

@@ -21,6 +21,7 @@
 #include "cmd/sotto/rotation/rotation.h"
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -372,14 +373,12 @@ int WaitForKeys(Context& context, ApiClient& client) {
   }
 }
 
-int RunStatus(Context& context, bool wait) {
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  if (wait) return WaitForKeys(context, *client);
-  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
-  const auto envelope = client->Call(api::kGetKeyStatus, {.ask = true});
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  return ShowStatus(context, *client, *envelope);
+absl::StatusOr<int> RunStatus(Context& context, bool wait) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  if (wait) return WaitForKeys(context, client);
+  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetKeyStatus, {.ask = true}));
+  return ShowStatus(context, client, envelope);
 }
 
 }  // namespace

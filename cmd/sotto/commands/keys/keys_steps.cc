@@ -43,16 +43,14 @@ absl::StatusOr<ApiClient> StepClient(const Context& context) {
   return client;
 }
 
-int RunPrepare(Context& context) {
-  const auto client = StepClient(context);
-  if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Call(api::kPostKeyPrepare);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const api::PreparedKey& data = envelope->data;
+absl::StatusOr<int> RunPrepare(Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, StepClient(context));
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostKeyPrepare));
+  const api::PreparedKey& data = envelope.data;
   const KeyName& key = data.key;
   const std::string& kek = data.kek;
   const int exit =
-      PrintDone(context, *envelope,
+      PrintDone(context, envelope,
                 "Key " + KeyText(key) + (data.resumed ? " is already PREPARED" : " is PREPARED") +
                     (kek.empty() ? "" : ", encrypted with KEK " + kek) +
                     RemovedEarlyText(data.removed_early));
@@ -169,26 +167,21 @@ int ActivateRefused(Context& context, const ApiClient& client, const KeysStepsFl
   return context.Fail(complaint);
 }
 
-int RunActivate(Context& context, const KeysStepsFlags& flags) {
-  const auto retire_after = ParseRetireAfter(flags.retire_after);
-  if (!retire_after.ok()) return context.Fail(retire_after.status());
-  const absl::Status named = CheckMemberWords(flags.skip);
-  if (!named.ok()) return context.Fail(named);
-  const auto client = StepClient(context);
-  if (!client.ok()) return context.Fail(client.status());
-  const auto generation = FindGeneration(*client, flags.key);
-  if (!generation.ok()) return context.Fail(generation.status());
-  const auto envelope =
-      client->Call(api::kPostKeyActivate, {*generation, flags.skip, *retire_after});
+absl::StatusOr<int> RunActivate(Context& context, const KeysStepsFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto retire_after, ParseRetireAfter(flags.retire_after));
+  SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.skip));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, StepClient(context));
+  SOTTO_ASSIGN_OR_RETURN(const auto generation, FindGeneration(client, flags.key));
+  const auto envelope = client.Call(api::kPostKeyActivate, {generation, flags.skip, retire_after});
   if (!envelope.ok()) {
-    return ActivateRefused(context, *client, flags, *generation, envelope.status());
+    return ActivateRefused(context, client, flags, generation, envelope.status());
   }
-  const int exit = PrintKeyStep(context, *client, *envelope, "is ACTIVE");
-  if (const auto response = client->Call(api::kGetKeyStatus); response.ok()) {
+  const int exit = PrintKeyStep(context, client, *envelope, "is ACTIVE");
+  if (const auto response = client.Call(api::kGetKeyStatus); response.ok()) {
     const KeyStatus status = ReadKeyStatus(*response);
-    TellWhoLacksIt(context, status, *generation);
+    TellWhoLacksIt(context, status, generation);
     const std::vector<std::string> older = MembersWithOwnRetention(status);
-    if (retire_after->has_value() && !older.empty()) NoteWrapped(context, OwnRetentionText(older));
+    if (retire_after.has_value() && !older.empty()) NoteWrapped(context, OwnRetentionText(older));
     if (status.remark.code == codes::kSystemsShared) {
       NoteWrapped(context, "Warning: " + status.remark.code + ": " + status.remark.message);
     }
@@ -223,18 +216,15 @@ int RemoveRefused(Context& context, const ApiClient& client, const KeysStepsFlag
   return context.Fail(complaint);
 }
 
-int RunRemove(Context& context, const KeysStepsFlags& flags) {
-  const absl::Status named = CheckMemberWords(flags.lock_out);
-  if (!named.ok()) return context.Fail(named);
-  const auto client = StepClient(context);
-  if (!client.ok()) return context.Fail(client.status());
-  const auto generation = FindGeneration(*client, flags.key);
-  if (!generation.ok()) return context.Fail(generation.status());
-  const auto envelope = client->Call(api::kPostKeyRemove, {*generation, flags.lock_out});
+absl::StatusOr<int> RunRemove(Context& context, const KeysStepsFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.lock_out));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, StepClient(context));
+  SOTTO_ASSIGN_OR_RETURN(const auto generation, FindGeneration(client, flags.key));
+  const auto envelope = client.Call(api::kPostKeyRemove, {generation, flags.lock_out});
   if (!envelope.ok()) {
-    return RemoveRefused(context, *client, flags, *generation, envelope.status());
+    return RemoveRefused(context, client, flags, generation, envelope.status());
   }
-  return PrintKeyStep(context, *client, *envelope, "is REMOVED and cannot be used again");
+  return PrintKeyStep(context, client, *envelope, "is REMOVED and cannot be used again");
 }
 
 }  // namespace
@@ -267,14 +257,12 @@ absl::Status CheckMemberWords(const std::vector<std::string>& names) {
 }
 
 void AddKeysPrepare(Verb& keys) {
-  Context& context = keys.context();
   keys.Sub("prepare", "Store a new key without activating it")
       .Example("sotto keys prepare", "Members accept the new key, but do not encrypt with it yet")
-      .Run([&context] { return RunPrepare(context); });
+      .RunWith(RunPrepare);
 }
 
 void AddKeysActivate(Verb& keys) {
-  Context& context = keys.context();
   const auto flags = std::make_shared<KeysStepsFlags>();
   keys.Sub("activate", "Make all members encrypt with a prepared key")
       .Word("GEN", &flags->key, true,
@@ -287,11 +275,10 @@ void AddKeysActivate(Verb& keys) {
       .Example("sotto keys activate 13", "Refused while a live member lacks generation 13")
       .Example("sotto keys activate 9f3c-21aa",
                "Name the key by its fingerprint, which is the same on every host")
-      .Run([&context, flags] { return RunActivate(context, *flags); });
+      .RunWith(RunActivate, flags);
 }
 
 void AddKeysRemove(Verb& keys) {
-  Context& context = keys.context();
   const auto flags = std::make_shared<KeysStepsFlags>();
   keys.Sub("remove", "Destroy a retired key on every member, or abandon a prepared key")
       .Word("GEN", &flags->key, true,
@@ -301,7 +288,7 @@ void AddKeysRemove(Verb& keys) {
                    "Remove the key even if MEMBER still needs it and is locked out. Repeat the "
                    "option for each member")
       .Example("sotto keys remove 12", "Refused while a known host may still need generation 12")
-      .Run([&context, flags] { return RunRemove(context, *flags); });
+      .RunWith(RunRemove, flags);
 }
 
 }  // namespace sotto::cli

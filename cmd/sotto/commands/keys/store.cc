@@ -94,7 +94,7 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
   return Copied{source->display_url(), target->display_url(), std::move(report)};
 }
 
-int RunCopy(Context& context, const StoreCommandFlags& flags) {
+absl::StatusOr<int> RunCopy(Context& context, const StoreCommandFlags& flags) {
   if (flags.from.empty() || flags.to.empty()) {
     Complaint complaint{
         kExitUsage, codes::kUsage, "\"sotto store copy\" needs --from URL and --to URL", {}};
@@ -102,17 +102,17 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
                                       "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to "
                                       "postgres://sotto@db.internal/app"));
   }
-  const auto cluster =
-      ClusterOf(context, flags.cluster, "sotto needs the name of the cluster to copy");
-  if (!cluster.ok()) return context.Fail(cluster.status());
+  SOTTO_ASSIGN_OR_RETURN(
+      const auto cluster,
+      ClusterOf(context, flags.cluster, "sotto needs the name of the cluster to copy"));
   const std::string to = WholeStoreUrl(flags.to);
-  const auto copied = Copy(context, flags, *cluster, WholeStoreUrl(flags.from), to);
-  if (!copied.ok()) return context.Fail(copied.status());
-  const StoreCopyReport& report = copied->report;
+  SOTTO_ASSIGN_OR_RETURN(const auto copied,
+                         Copy(context, flags, cluster, WholeStoreUrl(flags.from), to));
+  const StoreCopyReport& report = copied.report;
   const json::value envelope =
-      LocalEnvelope("sotto.store_copy/1", {{"cluster", *cluster},
-                                           {"from", copied->from},
-                                           {"to", copied->to},
+      LocalEnvelope("sotto.store_copy/1", {{"cluster", cluster},
+                                           {"from", copied.from},
+                                           {"to", copied.to},
                                            {"row", report.row},
                                            {"copied", report.copied},
                                            {"keys", report.keys},
@@ -120,12 +120,11 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
                                            {"events", report.events},
                                            {"history_cut", report.history_cut}});
   const std::string what =
-      report.copied
-          ? "copied and verified " + Plural(report.keys, "key") + ", " +
-                Plural(report.members, "member") + ", " + Plural(report.events, "event") +
-                ", row " + report.row
-          : "already copied; verified that the keys from " + copied->from + " are present";
-  const int exit = PrintDone(context, envelope, *cluster + " to " + copied->to + ": " + what);
+      report.copied ? "copied and verified " + Plural(report.keys, "key") + ", " +
+                          Plural(report.members, "member") + ", " + Plural(report.events, "event") +
+                          ", row " + report.row
+                    : "already copied; verified that the keys from " + copied.from + " are present";
+  const int exit = PrintDone(context, envelope, cluster + " to " + copied.to + ": " + what);
   if (report.history_cut)
     context.Note(
         "The key history was too long to copy in full. Only its newest entries were copied.");
@@ -133,7 +132,7 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
     context.Note("To rotate the key with SQL, update the row " + report.row +
                  ". This cluster ignores ClusterEncryptionKey.");
   }
-  context.Note("From now on, keys can be changed only in " + copied->to +
+  context.Note("From now on, keys can be changed only in " + copied.to +
                ". The nodes keep running.");
   if (report.has_locks) {
     context.Note(
@@ -147,54 +146,51 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
   return exit;
 }
 
-int RunTakeOver(Context& context, const StoreFlags& flags) {
-  const auto config = LoadSettings(context);
-  if (!config.ok()) return context.Fail(config.status());
-  auto target = UnlimitedStoreTargetOf(context, flags, "change the cluster key");
-  if (!target.ok()) return context.Fail(target.status());
-  target->options.create = false;
-  const auto database = OpenDatabase(target->url, target->options);
-  if (!database.ok()) return context.Fail(database.status());
-  IdentityEvidence evidence = ReadIdentityEvidence(*config);
+absl::StatusOr<int> RunTakeOver(Context& context, const StoreFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto config, LoadSettings(context));
+  SOTTO_ASSIGN_OR_RETURN(auto target,
+                         UnlimitedStoreTargetOf(context, flags, "change the cluster key"));
+  target.options.create = false;
+  SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
+  IdentityEvidence evidence = ReadIdentityEvidence(config);
   evidence.has_peers = true;  // the strictest verdict that a node of this host can reach
-  ClusterIdentity identity(*config, std::move(evidence));
-  const absl::Status verdict = (*database)->Transact(
+  ClusterIdentity identity(config, std::move(evidence));
+  const absl::Status verdict = database->Transact(
       SqlMode::kRead, [&](SqlTransaction& transaction) { return identity.Check(transaction); });
   const bool is_foreign = ErrorCode(verdict) == codes::kStoreOtherCluster;
-  if (!is_foreign && !verdict.ok()) return context.Fail(verdict);
-  std::string text = target->shown + " already belongs to this cluster. Nothing was changed.";
+  if (!is_foreign && !verdict.ok()) return verdict;
+  std::string text = target.shown + " already belongs to this cluster. Nothing was changed.";
   if (is_foreign) {
     const std::string effect =
-        "This deletes the keys, members and history of any other cluster named " + target->cluster +
-        " in " + target->shown + ". That cluster must not use this database.";
+        "This deletes the keys, members and history of any other cluster named " + target.cluster +
+        " in " + target.shown + ". That cluster must not use this database.";
     if (!context.Confirm(effect + " Continue?"))
       return context.Fail(context.NotConfirmed().Add("why", effect));
-    const auto row = identity.TakeOver(**database, target->policy, LocalActor());
-    if (!row.ok()) return context.Fail(row.status());
-    text = target->shown + " now belongs to this cluster.";
-    if (!row->empty()) text += " The row " + *row + " has a new key.";
+    SOTTO_ASSIGN_OR_RETURN(const auto row,
+                           identity.TakeOver(*database, target.policy, LocalActor()));
+    text = target.shown + " now belongs to this cluster.";
+    if (!row.empty()) text += " The row " + row + " has a new key.";
   }
   const json::value envelope = LocalEnvelope(
       "sotto.store_take_over/1",
-      {{"cluster", target->cluster}, {"store", target->shown}, {"changed", is_foreign}});
+      {{"cluster", target.cluster}, {"store", target.shown}, {"changed", is_foreign}});
   return PrintDone(context, envelope, text);
 }
 
 // For an administrator, where the role of store.url may make no tables.
-int PrintSchema(Context& context, const std::string& given) {
+absl::StatusOr<int> PrintSchema(Context& context, const std::string& given) {
   std::string text = given;
   if (text.empty()) {
     const auto config = LoadSettings(context);
     if (!config.ok()) {
-      return context.Fail(WithLine(config.status(), "do", "Pass --store URL or --config FILE."));
+      return WithLine(config.status(), "do", "Pass --store URL or --config FILE.");
     }
     text = config->store.url;
   }
-  const auto url = ParseStoreUrl(text);
-  if (!url.ok()) return context.Fail(url.status());
-  const std::string sql = SchemaSql(url->dialect) + SchemaGrants(url->dialect, url->user);
+  SOTTO_ASSIGN_OR_RETURN(const auto url, ParseStoreUrl(text));
+  const std::string sql = SchemaSql(url.dialect) + SchemaGrants(url.dialect, url.user);
   const json::value envelope =
-      LocalEnvelope("sotto.store_schema/1", {{"store", url->display}, {"sql", sql}});
+      LocalEnvelope("sotto.store_schema/1", {{"store", url.display}, {"sql", sql}});
   return PrintOne(context, envelope, [&](std::ostream& out) { out << sql; });
 }
 
@@ -226,7 +222,7 @@ void AddStore(Verb& root) {
           "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to "
           "postgres://sotto@db/app",
           "Move from an SQLite file to PostgreSQL")
-      .Run([&context, flags] { return RunCopy(context, *flags); });
+      .RunWith(RunCopy, flags);
   const auto target = std::make_shared<StoreFlags>();
   target->accepts_other_cluster = true;
   verb.Sub("take-over", "Replace another cluster's rows in this host's database")
@@ -238,7 +234,7 @@ void AddStore(Verb& root) {
             "Source of the key-encryption key that encrypts the new key (default: encryption.kek "
             "in the configuration)")
       .Example("sotto store take-over", "Use a copy of another cluster's database")
-      .Run([&context, target] { return RunTakeOver(context, *target); });
+      .RunWith(RunTakeOver, target);
   verb.Sub("schema", "Print the SQL that creates sotto's tables")
       .Details(
           "Use this if sotto's database user may not create tables. It is safe to run the SQL more "

@@ -226,45 +226,40 @@ int CheckKeyCanChange(Context& context, const ApiClient& client) {
   return context.Fail(complaint.Add("do", status->data.store.message));
 }
 
-int RunEvict(Context& context, const EvictFlags& flags) {
-  const absl::Status named = CheckMemberWord(flags.name);
-  if (!named.ok()) return context.Fail(named);
+absl::StatusOr<int> RunEvict(Context& context, const EvictFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckMemberWord(flags.name));
   if (flags.access_removed && flags.keep_key) {
     return context.Fail(Complaint{
         kExitUsage, codes::kUsage, "--access-removed cannot be combined with --keep-key", {}});
   }
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
   CostPrompt cost(context);
   cost.OmitVoterWarnings();
   if (!flags.access_removed) {
-    const auto question = QuestionFor(*client, flags.name);
-    if (!question.ok()) return context.Fail(question.status());
-    if (!question->is_member && context.flags().yes && !flags.forgotten) {
-      return context.Fail(Unknown(flags.name, question->near));
+    SOTTO_ASSIGN_OR_RETURN(const auto question, QuestionFor(client, flags.name));
+    if (!question.is_member && context.flags().yes && !flags.forgotten) {
+      return Unknown(flags.name, question.near);
     }
-    const absl::Status allowed =
-        CheckVoterLoss(context, VoterLoss::kEviction, flags.may_stop_locks,
-                       [&] { return SurveyVoters(context, *client, flags.name); });
-    if (!allowed.ok()) return context.Fail(allowed);
-    cost.Preview(*client, {.evict = flags.name});
-    if (!flags.keep_key) WarnIfRowIsShared(context, *client);
-    if (!context.Confirm(question->text)) return context.Fail(context.NotConfirmed());
+    SOTTO_RETURN_IF_ERROR(CheckVoterLoss(context, VoterLoss::kEviction, flags.may_stop_locks, [&] {
+      return SurveyVoters(context, client, flags.name);
+    }));
+    cost.Preview(client, {.evict = flags.name});
+    if (!flags.keep_key) WarnIfRowIsShared(context, client);
+    if (!context.Confirm(question.text)) return context.Fail(context.NotConfirmed());
   }
-  client->set_timeout_s(std::max(kCallTimeoutS, context.TimeoutOr(0)));
+  client.set_timeout_s(std::max(kCallTimeoutS, context.TimeoutOr(0)));
   bool can_check = false;
-  auto envelope = Order(*client, flags, &can_check);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const api::Warnings warnings = envelope->data.warnings;
+  SOTTO_ASSIGN_OR_RETURN(auto envelope, Order(client, flags, &can_check));
+  const api::Warnings warnings = envelope.data.warnings;
   cost.Print(warnings);
-  if (can_check) *envelope = AwaitMembers(context, *client, flags.name, *envelope);
-  if (!warnings.empty()) envelope->json.at("data").as_object()["warnings"] = api::ToJson(warnings);
-  envelope->json.at("data").as_object()["changed"] = true;  // a repeat also signs a new entry
-  const api::Eviction& data = envelope->data;
+  if (can_check) envelope = AwaitMembers(context, client, flags.name, envelope);
+  if (!warnings.empty()) envelope.json.at("data").as_object()["warnings"] = api::ToJson(warnings);
+  envelope.json.at("data").as_object()["changed"] = true;  // a repeat also signs a new entry
+  const api::Eviction& data = envelope.data;
   const size_t confirmed = data.refused_by.size();
   const size_t live = confirmed + data.unheard.size();
   int exit =
-      PrintDone(context, *envelope,
+      PrintDone(context, envelope,
                 (flags.access_removed ? "Recorded that " + flags.name + " has no database access"
                                       : "Evicted " + flags.name) +
                     ". " + std::to_string(confirmed) + " of " + Plural(live, "live member") +
@@ -273,11 +268,11 @@ int RunEvict(Context& context, const EvictFlags& flags) {
   const EvictionStage stage = JudgeEviction(data).stage;
   const bool may_rotate = !flags.keep_key && (!can_check || stage > EvictionStage::kSpreading);
   if (exit == kExitOk && may_rotate && flags.access_removed) {
-    exit = CheckKeyCanChange(context, *client);
+    exit = CheckKeyCanChange(context, client);
   }
   if (exit == kExitOk && may_rotate) exit = RotateToNewKey(context);
   if (exit == kExitOk && may_rotate && flags.access_removed) {
-    exit = CheckAccessIsGone(context, *client, flags.name);
+    exit = CheckAccessIsGone(context, client, flags.name);
   }
   if (stage == EvictionStage::kDone) return exit;
   const int partial = context.Fail(UnconfirmedComplaint(flags, data, can_check));
@@ -287,7 +282,6 @@ int RunEvict(Context& context, const EvictFlags& flags) {
 }  // namespace
 
 void AddEvict(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<EvictFlags>();
   Verb evict = root.Sub("evict", "Remove a host permanently, and change the cluster key");
   evict
@@ -302,7 +296,7 @@ void AddEvict(Verb& root) {
       .Example("sotto evict gw-6", "Exits 0 once every live member rejects gw-6 and uses a new key")
       .Example("sotto evict gw-6 --access-removed",
                "Run this after you revoke gw-6's database access")
-      .Run([&context, flags] { return RunEvict(context, *flags); });
+      .RunWith(RunEvict, flags);
   AddStopLocksFlag(evict, &flags->may_stop_locks);
   // Not Verb::Switch, which would also read this statement from the environment.
   evict.app()->add_flag("--access-removed", flags->access_removed,

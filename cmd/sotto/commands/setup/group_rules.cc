@@ -6,6 +6,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/group_rule.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 
@@ -27,10 +28,9 @@ bool ConfirmGroupRule(CostPrompt& cost, const ApiClient& client, const std::stri
                                        "Apply the rule to all hosts of the group?");
 }
 
-int ListGroupRules(Context& context, const ApiClient& client) {
-  const auto envelope = client.Call(api::kGetGroups);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const std::vector<api::Group>& rows = envelope->data;
+absl::StatusOr<int> ListGroupRules(Context& context, const ApiClient& client) {
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetGroups));
+  const std::vector<api::Group>& rows = envelope.data;
   const auto rule = [](const api::Group& row) {
     return row.allow.empty() ? "unlimited" : row.allow;
   };
@@ -40,19 +40,19 @@ int ListGroupRules(Context& context, const ApiClient& client) {
                  {"CHANGED", Cells(rows, &api::Group::changed_at)},
                  {"BY", Cells(rows, &api::Group::changed_by)}};
   view.empty = "No group is limited.";
-  return PrintList(context, envelope->json, view);
+  return PrintList(context, envelope.json, view);
 }
 
-int SetGroupRule(Context& context, const ApiClient& client, const api::GroupRuleRequest& request) {
+absl::StatusOr<int> SetGroupRule(Context& context, const ApiClient& client,
+                                 const api::GroupRuleRequest& request) {
   CostPrompt cost(context);
   if (!ConfirmGroupRule(cost, client, request.group, request.allow)) {
     return context.Fail(context.NotConfirmed());
   }
-  const auto envelope = client.Call(api::kPostGroup, request);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const api::GroupRuleSet& data = envelope->data;
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostGroup, request));
+  const api::GroupRuleSet& data = envelope.data;
   cost.Print(data.warnings);
-  const int exit = PrintDone(context, *envelope, DescribeGroupRule(data.group, data.allow));
+  const int exit = PrintDone(context, envelope, DescribeGroupRule(data.group, data.allow));
   if (!data.not_enforcing.empty()) {
     context.Note("Releases before 0.4.0 do not enforce the rule. Upgrade " +
                  JoinWords(data.not_enforcing) + ".");

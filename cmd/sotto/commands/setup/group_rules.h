@@ -1,6 +1,6 @@
 // The parts of `sotto invite` that show and change the rules of limited groups.
 //
-// Threads: none. Errors: the commands print them and return the exit code.
+// Threads: none. Errors: the commands return an exit code, or an error for Verb::Run to print.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_SETUP_GROUP_RULES_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_SETUP_GROUP_RULES_H_
 
@@ -21,8 +21,9 @@ std::string DescribeGroupRule(const std::string& group, const std::string& allow
 bool ConfirmGroupRule(CostPrompt& cost, const ApiClient& client, const std::string& group,
                       const std::string& allow);
 
-int ListGroupRules(Context& context, const ApiClient& client);
-int SetGroupRule(Context& context, const ApiClient& client, const api::GroupRuleRequest& request);
+absl::StatusOr<int> ListGroupRules(Context& context, const ApiClient& client);
+absl::StatusOr<int> SetGroupRule(Context& context, const ApiClient& client,
+                                 const api::GroupRuleRequest& request);
 
 }  // namespace sotto::cli
 

@@ -84,27 +84,24 @@ absl::StatusOr<api::InviteRequest> BodyOf(const InviteFlags& flags) {
   return body;
 }
 
-int Create(Context& context, const InviteFlags& flags) {
-  const absl::StatusOr<api::InviteRequest> body = BodyOf(flags);
-  if (!body.ok()) return context.Fail(body.status());
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+absl::StatusOr<int> Create(Context& context, const InviteFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const api::InviteRequest body, BodyOf(flags));
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   CostPrompt cost(context);
-  if (!ConfirmGroupRule(cost, *client, flags.group, flags.Rule())) {
+  if (!ConfirmGroupRule(cost, client, flags.group, flags.Rule())) {
     return context.Fail(context.NotConfirmed());
   }
-  const auto envelope = client->Call(api::kPostInvite, *body);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const api::Invitation& data = envelope->data;
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostInvite, body));
+  const api::Invitation& data = envelope.data;
   cost.Print(data.warnings);
   const int exit =
-      PrintOne(context, *envelope, [&](std::ostream& out) { out << JoinLine(data.token) << '\n'; });
-  if (const auto status = client->Call(api::kGetStatus); status.ok()) {
+      PrintOne(context, envelope, [&](std::ostream& out) { out << JoinLine(data.token) << '\n'; });
+  if (const auto status = client.Call(api::kGetStatus); status.ok()) {
     const std::string hint = JoinDatabaseHint(status->data.store.url);
     if (!hint.empty()) context.Note(hint);
   }
-  const std::string lifetime = HumanDuration(static_cast<double>(body->valid_s.value_or(0)));
+  const std::string lifetime = HumanDuration(static_cast<double>(body.valid_s.value_or(0)));
   if (!flags.group.empty()) {
     context.Note("Run this on each host of the group " + flags.group + ". The token is valid for " +
                  lifetime +
@@ -113,7 +110,7 @@ int Create(Context& context, const InviteFlags& flags) {
     if (!data.allow.empty()) context.Note(DescribeGroupRule(flags.group, data.allow));
     return exit;
   }
-  const auto count = static_cast<uint64_t>(body->uses.value_or(0));
+  const auto count = static_cast<uint64_t>(body.uses.value_or(0));
   const std::string hosts = count == 1 ? "the new host" : "each new host";
   context.Note("Run this on " + (flags.name.empty() ? hosts : flags.name) +
                ". The token is valid for " + Plural(count, "host") + " and " + lifetime +
@@ -126,10 +123,9 @@ Field Column(const char* title, const RowText& raw, bool wide = false) {
   return {.name = title, .text = text, .raw = raw, .wide = wide};
 }
 
-int List(Context& context, const ApiClient& client) {
-  const auto envelope = client.Call(api::kGetTokens);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const std::vector<api::Token>& rows = envelope->data;
+absl::StatusOr<int> List(Context& context, const ApiClient& client) {
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetTokens));
+  const std::vector<api::Token>& rows = envelope.data;
   Field ephemeral = Column("EPHEMERAL", Cells(rows, &api::Token::ephemeral_s));
   ephemeral.text = Cells(rows, [](const api::Token& row) {
     return row.ephemeral_s ? HumanDuration(static_cast<double>(*row.ephemeral_s)) : "-";
@@ -147,7 +143,7 @@ int List(Context& context, const ApiClient& client) {
                  Column("ISSUER", Cells(rows, &api::Token::created_by), true),
                  Column("ADDRESS", Cells(rows, &api::Token::address), true)};
   view.empty = "This issuer has no join tokens.";
-  return PrintList(context, envelope->json, view);
+  return PrintList(context, envelope.json, view);
 }
 
 int ExitOfRevocation(Context& context, const std::vector<std::string>& unconfirmed, int exit) {
@@ -158,18 +154,16 @@ int ExitOfRevocation(Context& context, const std::vector<std::string>& unconfirm
   return kExitPartial;
 }
 
-int Revoke(Context& context, const ApiClient& client, const std::string& text) {
+absl::StatusOr<int> Revoke(Context& context, const ApiClient& client, const std::string& text) {
   const absl::StatusOr<InviteToken> token = ParseToken(text);
   const std::string id = token.ok() ? TokenIdOf(*token) : text;
   if (id.size() != kTokenIdDigits) {
-    return context.Fail(
-        InviteUsage("--revoke: expected a token, or an id from `sotto invite --list`"));
+    return InviteUsage("--revoke: expected a token, or an id from `sotto invite --list`");
   }
-  const auto envelope = client.Call(api::kPostTokenRevoke, {.id = id});
-  if (!envelope.ok()) return context.Fail(envelope.status());
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostTokenRevoke, {.id = id}));
   const int exit =
-      PrintDone(context, *envelope, "Revoked the token " + id + ". Its hosts remain members.");
-  return ExitOfRevocation(context, envelope->data.unconfirmed, exit);
+      PrintDone(context, envelope, "Revoked the token " + id + ". Its hosts remain members.");
+  return ExitOfRevocation(context, envelope.data.unconfirmed, exit);
 }
 
 // A daemon up to 0.3.0 confirms one token at a time. Releases before 0.2.0 have no groups.
@@ -188,16 +182,15 @@ absl::StatusOr<std::vector<std::string>> ConfirmEachGroupToken(const ApiClient& 
   return std::vector<std::string>(issuers.begin(), issuers.end());
 }
 
-int RevokeAll(Context& context, const ApiClient& client) {
-  auto envelope = client.Call(api::kPostInviteEnd);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const auto& reported = envelope->data.unconfirmed;
+absl::StatusOr<int> RevokeAll(Context& context, const ApiClient& client) {
+  SOTTO_ASSIGN_OR_RETURN(auto envelope, client.Call(api::kPostInviteEnd));
+  const auto& reported = envelope.data.unconfirmed;
   const auto issuers = reported ? *reported : ConfirmEachGroupToken(client);
   const bool is_confirmed = issuers.ok() && issuers->empty();
-  if (!is_confirmed) envelope->json.as_object()["complete"] = false;
+  if (!is_confirmed) envelope.json.as_object()["complete"] = false;
   const int exit =
-      PrintDone(context, *envelope,
-                "Revoked " + Plural(envelope->data.ended, "join token") +
+      PrintDone(context, envelope,
+                "Revoked " + Plural(envelope.data.ended, "join token") +
                     (is_confirmed ? ". No token from this host is valid any more." : "."));
   return ExitOfRevocation(context, issuers.value_or(api::Strings{"the other issuers"}), exit);
 }
@@ -218,31 +211,28 @@ absl::Status CheckRuleFlags(const InviteFlags& flags) {
   return flags.unlimited ? absl::OkStatus() : CheckRuleOption("--allow", flags.Rule());
 }
 
-int RunInvite(Context& context, const InviteFlags& flags) {
-  if (const absl::Status usage = CheckRuleFlags(flags); !usage.ok()) return context.Fail(usage);
+absl::StatusOr<int> RunInvite(Context& context, const InviteFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckRuleFlags(flags));
   const bool revoke_all = flags.end || flags.revoke_all;
   const int actions = (flags.list ? 1 : 0) + (flags.rules ? 1 : 0) + (revoke_all ? 1 : 0) +
                       (flags.revoke.empty() ? 0 : 1);
   if (actions == 0 && !flags.no_token && !flags.unlimited) return Create(context, flags);
   if (actions > (flags.group.empty() ? 1 : 0)) {
-    return context.Fail(
-        InviteUsage("use only one of --group, --list, --rules, --revoke and --revoke-all"));
+    return InviteUsage("use only one of --group, --list, --rules, --revoke and --revoke-all");
   }
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  if (flags.list) return List(context, *client);
-  if (flags.rules) return ListGroupRules(context, *client);
-  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  if (flags.list) return List(context, client);
+  if (flags.rules) return ListGroupRules(context, client);
+  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   if (actions == 0) {
-    return SetGroupRule(context, *client, {flags.group, flags.Rule(), flags.unlimited});
+    return SetGroupRule(context, client, {flags.group, flags.Rule(), flags.unlimited});
   }
-  return revoke_all ? RevokeAll(context, *client) : Revoke(context, *client, flags.revoke);
+  return revoke_all ? RevokeAll(context, client) : Revoke(context, client, flags.revoke);
 }
 
 }  // namespace
 
 void AddInvite(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<InviteFlags>();
   root.Sub("invite", "Create a token that lets a host join or rejoin the cluster")
       .Word("NAME", &flags->name, false,
@@ -276,7 +266,7 @@ void AddInvite(Verb& root) {
       .Example("sotto invite --group web --valid 365d --allow service:web",
                "Create a token for hosts that may only offer web")
       .Example("sotto invite --revoke-all", "Revoke the tokens after one has leaked")
-      .Run([&context, flags] { return RunInvite(context, *flags); });
+      .RunWith(RunInvite, flags);
 }
 
 }  // namespace sotto::cli
