@@ -276,9 +276,9 @@ std::string Context::ConfigPath() const {
   return flags_.config.empty() ? std::string(kDefaultConfigPath) : flags_.config;
 }
 
-absl::StatusOr<ApiClient> Context::Client() const {
+absl::StatusOr<ApiClient> Context::Client(double fallback_s) const {
   SOTTO_ASSIGN_OR_RETURN(std::string path, SocketPath());
-  return ApiClient(std::move(path), TimeoutOr(5));
+  return ApiClient(std::move(path), TimeoutOr(fallback_s));
 }
 
 void Context::OnRun(const CLI::App* app, std::function<int()> run) { runs_[app] = std::move(run); }

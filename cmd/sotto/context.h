@@ -134,8 +134,8 @@ class Context {
   std::string ConfigPath() const;
   // Whether the variables alone describe a replica. ConfigPath is then another node's file.
   bool HasReplicaVariables() const;
-  // A client of that daemon; the deadline is --timeout, or five seconds.
-  absl::StatusOr<ApiClient> Client() const;
+  // A client of that daemon; the deadline is --timeout, or else `fallback_s`.
+  absl::StatusOr<ApiClient> Client(double fallback_s = 5) const;
   // --timeout, or `fallback_s` if it was not given.
   double TimeoutOr(double fallback_s) const {
     return flags_.timeout_s > 0 ? flags_.timeout_s : fallback_s;

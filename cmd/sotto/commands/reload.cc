@@ -16,8 +16,7 @@ namespace {
 constexpr double kReloadWithinS = 60;
 
 absl::StatusOr<int> RunReload(Context& context) {
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(kReloadWithinS));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kReloadWithinS));
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostReload));
   const std::string applied = absl::StrJoin(envelope.data.applied, ", ");
   const std::string pending = absl::StrJoin(envelope.data.needs_restart, ", ");

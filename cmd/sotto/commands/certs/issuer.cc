@@ -139,13 +139,6 @@ absl::Status Install(Context& context, const Config& config, const IssuerFlags& 
   return InstallAuthority(config.node.state_dir, authority.pem);
 }
 
-absl::StatusOr<api::Response<api::IssuerAdded>> PostIssuer(Context& context,
-                                                           const std::string& name) {
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  if (context.flags().timeout_s <= 0) client.set_timeout_s(kTransferTimeoutS);
-  return client.Call(api::kPostIssuer, {.name = name});
-}
-
 absl::StatusOr<int> RunAddThisNode(Context& context, const IssuerFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
   SOTTO_RETURN_IF_ERROR(Install(context, config, flags));
@@ -170,7 +163,8 @@ absl::StatusOr<int> RunAddMember(Context& context, const IssuerFlags& flags) {
         complaint.Add("do", "on an issuer: sotto issuer add " + ShellQuote(flags.name))
             .Add("do", "to install a CA key from a file on this node, omit NAME"));
   }
-  SOTTO_ASSIGN_OR_RETURN(const auto envelope, PostIssuer(context, flags.name));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kTransferTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostIssuer, {.name = flags.name}));
   if (envelope.complete) {
     return PrintDone(context, envelope,
                      flags.name +
@@ -185,8 +179,7 @@ absl::StatusOr<int> RunAddMember(Context& context, const IssuerFlags& flags) {
 }
 
 absl::StatusOr<int> RunRemoveIssuer(Context& context, const IssuerFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(kTransferTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kTransferTimeoutS));
   const auto envelope = client.Call(api::kPostIssuerRemove, {.allow_last = flags.allow_last});
   if (!envelope.ok()) return api::ExplainOldDaemon(envelope.status());
   if (!envelope->data.changed) return PrintDone(context, *envelope, "This node is not an issuer.");

@@ -95,8 +95,7 @@ std::string NoteText(const api::Key& row, bool may_stay_longer) {
 }
 
 absl::StatusOr<int> ListKeys(Context& context, bool removed) {
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kQueryTimeoutS));
   SOTTO_ASSIGN_OR_RETURN(const auto envelope,
                          client.Call(api::kGetKeys, {.ask = true, .removed = removed}));
   // Scripts read the TSV field names, so those stay as they were released.
@@ -170,8 +169,7 @@ std::string ShortDetail(const api::KeyChange& row) {
 }
 
 absl::StatusOr<int> RunHistory(Context& context, int64_t limit) {
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kQueryTimeoutS));
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetKeyHistory, {.limit = limit}));
   using Change = api::KeyChange;
   const std::vector<Change>& rows = envelope.data;
@@ -194,8 +192,8 @@ absl::StatusOr<int> RunHistory(Context& context, int64_t limit) {
 }
 
 absl::StatusOr<int> RunVerify(Context& context, bool repair) {
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(3 * kQueryTimeoutS));  // the database may be far away
+  // The database may be far away.
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(3 * kQueryTimeoutS));
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostKeyVerify, {.repair = repair}));
   const std::vector<api::KeyCheck>& checks = envelope.data;
   const auto faults = static_cast<size_t>(std::ranges::count(checks, false, &api::KeyCheck::ok));

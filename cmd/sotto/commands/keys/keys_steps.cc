@@ -37,14 +37,8 @@ absl::Status UsageError(const std::string& text, const std::string& advice) {
                   advice);
 }
 
-absl::StatusOr<ApiClient> StepClient(const Context& context) {
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(kStepTimeoutS));
-  return client;
-}
-
 absl::StatusOr<int> RunPrepare(Context& context) {
-  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, StepClient(context));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kStepTimeoutS));
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostKeyPrepare));
   const api::PreparedKey& data = envelope.data;
   const KeyName& key = data.key;
@@ -170,7 +164,7 @@ int ActivateRefused(Context& context, const ApiClient& client, const KeysStepsFl
 absl::StatusOr<int> RunActivate(Context& context, const KeysStepsFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const auto retire_after, ParseRetireAfter(flags.retire_after));
   SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.skip));
-  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, StepClient(context));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kStepTimeoutS));
   SOTTO_ASSIGN_OR_RETURN(const auto generation, FindGeneration(client, flags.key));
   const auto envelope = client.Call(api::kPostKeyActivate, {generation, flags.skip, retire_after});
   if (!envelope.ok()) {
@@ -218,7 +212,7 @@ int RemoveRefused(Context& context, const ApiClient& client, const KeysStepsFlag
 
 absl::StatusOr<int> RunRemove(Context& context, const KeysStepsFlags& flags) {
   SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.lock_out));
-  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, StepClient(context));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kStepTimeoutS));
   SOTTO_ASSIGN_OR_RETURN(const auto generation, FindGeneration(client, flags.key));
   const auto envelope = client.Call(api::kPostKeyRemove, {generation, flags.lock_out});
   if (!envelope.ok()) {

@@ -90,8 +90,8 @@ absl::StatusOr<int> RunForget(Context& context, const std::vector<std::string>& 
     SOTTO_RETURN_IF_ERROR(CheckMemberWord(word));
     if (std::ranges::find(names, word) == names.end()) names.push_back(word);
   }
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));  // the database may be far away
+  // The database may be far away.
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kQueryTimeoutS));
   SOTTO_ASSIGN_OR_RETURN(const auto members, client.Call(api::kGetMembers, {.all = true}));
   std::vector<std::string> known, alive;
   for (const api::Member& row : members.data) {

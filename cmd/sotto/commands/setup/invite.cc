@@ -86,8 +86,7 @@ absl::StatusOr<api::InviteRequest> BodyOf(const InviteFlags& flags) {
 
 absl::StatusOr<int> Create(Context& context, const InviteFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const api::InviteRequest body, BodyOf(flags));
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kQueryTimeoutS));
   CostPrompt cost(context);
   if (!ConfirmGroupRule(cost, client, flags.group, flags.Rule())) {
     return context.Fail(context.NotConfirmed());
