@@ -49,10 +49,6 @@ struct LockFlags {
   bool allow_ephemeral = false;
 };
 
-int LockUsage(Context& context, const std::string& message, const std::string& example) {
-  return context.Fail(Complaint{kExitUsage, codes::kUsage, message, {}}.Add("do", example));
-}
-
 // Fills in the options that were not given. The TTL and the hold together are shorter than the
 // period, so the lease of a host that crashes during its hold ends before the next run.
 LockFlags WithLockDefaults(LockFlags flags) {
@@ -101,7 +97,7 @@ int RunLock(Context& context, const LockFlags& flags) {
   }
   if (problem == nullptr) return RunLocked(context, run);
   const bool means_list = run.candidate.name == "list" && run.command.empty();
-  return LockUsage(context, problem, means_list ? "sotto lock ls" : "sotto lock --help");
+  return context.FailUsage(problem, means_list ? "sotto lock ls" : "sotto lock --help");
 }
 
 // Why no lock can be acquired. Empty if one can.
@@ -230,8 +226,8 @@ absl::StatusOr<int> NameLockVoters(Context& context, const api::LeaseVotersReque
 
 absl::StatusOr<int> ResetLockVoters(Context& context, const LockFlags& flags) {
   if (flags.token_floor < 0) {
-    return LockUsage(context, "a reset needs --token-floor, a number above every token used so far",
-                     "sotto lock voters reset --help");
+    return context.FailUsage("a reset needs --token-floor, a number above every token used so far",
+                             "sotto lock voters reset --help");
   }
   if (!context.Confirm("All locks are lost, and none is granted for 60 s. Reset the voters?")) {
     return context.Fail(context.NotConfirmed());

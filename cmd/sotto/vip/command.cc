@@ -53,8 +53,7 @@ int ListVips(Context& context) {
 
 int RunVip(Context& context, const VipFlags& flags) {
   const auto usage = [&](const std::string& problem) {
-    return context.Fail(
-        Complaint{kExitUsage, codes::kUsage, problem, {}}.Add("do", "sotto vip --help"));
+    return context.FailUsage(problem, "sotto vip --help");
   };
   // `ls` is no subcommand, because a lock can have that name.
   if (flags.addresses.empty()) {

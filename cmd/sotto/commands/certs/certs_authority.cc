@@ -82,9 +82,8 @@ using DirPtr = std::unique_ptr<DIR, decltype([](DIR* folder) { closedir(folder);
 
 absl::StatusOr<int> RunCreateCa(Context& context, const CertsFlags& flags) {
   if (flags.cluster.empty()) {
-    Complaint complaint{
-        kExitUsage, codes::kUsage, "\"sotto certs ca create\" needs --cluster NAME", {}};
-    return context.Fail(complaint.Add("do", "sotto certs ca create --cluster edge-prod"));
+    return context.FailUsage("\"sotto certs ca create\" needs --cluster NAME",
+                             "sotto certs ca create --cluster edge-prod");
   }
   SOTTO_RETURN_IF_ERROR(CreateCa(flags));
   const std::string stem = flags.dir + "/ca";

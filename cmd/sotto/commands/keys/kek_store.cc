@@ -279,9 +279,8 @@ std::string SentenceOf(const KekStoreFlags& flags, const StoreTarget& target,
 
 absl::StatusOr<int> RunRekey(Context& context, const KekStoreFlags& flags) {
   if (!flags.backup.empty() && !flags.rollback.empty()) {
-    Complaint complaint{
-        kExitUsage, codes::kUsage, "--backup and --rollback cannot be used together", {}};
-    return context.Fail(complaint.Add("do", "Pass either --backup FILE or --rollback FILE."));
+    return context.FailUsage("--backup and --rollback cannot be used together",
+                             "Pass either --backup FILE or --rollback FILE.");
   }
   SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.skip));
   SOTTO_ASSIGN_OR_RETURN(const auto target, StoreTargetOf(context, flags.store));

@@ -294,9 +294,8 @@ absl::StatusOr<int> ImportKeyPrepared(Context& context, const KeysFilesFlags& fl
 
 absl::StatusOr<int> ImportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.from.empty()) {
-    Complaint complaint{
-        kExitUsage, codes::kUsage, "\"sotto keys import\" needs --from FILE, or --from -", {}};
-    return context.Fail(complaint.Add("do", "sotto keys import --from cluster.key"));
+    return context.FailUsage("\"sotto keys import\" needs --from FILE, or --from -",
+                             "sotto keys import --from cluster.key");
   }
   SOTTO_ASSIGN_OR_RETURN(const auto target,
                          UnlimitedStoreTargetOf(context, flags.store, "import a cluster key"));

@@ -191,9 +191,8 @@ absl::StatusOr<int> RunRotate(Context& context, const KeysRotateFlags& flags) {
   SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.skip));
   SOTTO_RETURN_IF_ERROR(CheckMemberWords(flags.lock_out));
   if (flags.now && retire_after.value_or(0) != 0) {
-    Complaint complaint{
-        kExitUsage, codes::kUsage, "--now cannot be combined with --retire-after", {}};
-    return context.Fail(complaint.Add("do", "sotto keys rotate --now"));
+    return context.FailUsage("--now cannot be combined with --retire-after",
+                             "sotto keys rotate --now");
   }
   if (!flags.now && !flags.lock_out.empty()) {
     Complaint complaint{kExitUsage, codes::kUsage, "--yes-lock-out needs --now", {}};

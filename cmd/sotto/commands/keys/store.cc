@@ -96,11 +96,9 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
 
 absl::StatusOr<int> RunCopy(Context& context, const StoreCommandFlags& flags) {
   if (flags.from.empty() || flags.to.empty()) {
-    Complaint complaint{
-        kExitUsage, codes::kUsage, "\"sotto store copy\" needs --from URL and --to URL", {}};
-    return context.Fail(complaint.Add("do",
-                                      "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to "
-                                      "postgres://sotto@db.internal/app"));
+    return context.FailUsage("\"sotto store copy\" needs --from URL and --to URL",
+                             "sotto store copy --from sqlite:/var/lib/sotto/sotto.db --to "
+                             "postgres://sotto@db.internal/app");
   }
   SOTTO_ASSIGN_OR_RETURN(
       const auto cluster,
