@@ -173,6 +173,15 @@ std::string EscapeJson(std::string_view json) {
   return out;
 }
 
+bool IsPrintableUtf8(std::string_view text) {
+  while (!text.empty()) {
+    const auto [code, bytes] = FirstOf(text);
+    if (code < 0x20 || (code >= 0x7f && code < 0xa0) || code == kStrayByte) return false;
+    text.remove_prefix(bytes.size());
+  }
+  return true;
+}
+
 std::string ValidUtf8(std::string_view text) {
   std::string out;
   out.reserve(text.size());

@@ -11,6 +11,7 @@
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/wire/wire.h"
 #include "gossip/wire/wire.pb.h"
@@ -49,33 +50,6 @@ bool DecodeEndpoint(const std::string& bytes, Endpoint* out) {
   if (address == 16 && IsV4(*out)) return false;
   out->port = static_cast<uint16_t>(static_cast<uint8_t>(bytes[address]) << 8 |
                                     static_cast<uint8_t>(bytes[address + 1]));
-  return true;
-}
-
-// UTF-8 without control characters (C0, DEL, C1): fit for a terminal and for JSON.
-bool IsPrintableUtf8(std::string_view text) {
-  for (size_t i = 0; i < text.size();) {
-    const auto lead = static_cast<uint8_t>(text[i]);
-    if (lead < 0x80) {
-      if (lead < 0x20 || lead == 0x7f) return false;
-      ++i;
-      continue;
-    }
-    const size_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-    if (lead < 0xc2 || lead > 0xf4 || i + size > text.size()) return false;
-    uint32_t point = lead & (0x7fu >> size);
-    for (size_t k = 1; k < size; ++k) {
-      const auto next = static_cast<uint8_t>(text[i + k]);
-      if ((next & 0xc0) != 0x80) return false;
-      point = point << 6 | (next & 0x3fu);
-    }
-    constexpr uint32_t kLeast[] = {0, 0, 0x80, 0x800, 0x10000};
-    if (point < kLeast[size] || point > 0x10ffff || (point >= 0xd800 && point < 0xe000) ||
-        point < 0xa0) {
-      return false;
-    }
-    i += size;
-  }
   return true;
 }
 
