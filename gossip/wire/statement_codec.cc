@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/sha256.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -18,6 +19,8 @@
 
 namespace sotto {
 namespace {
+
+using internal::CopyExactly;
 
 static_assert(kWireCertificateBytesMax == Certificate::kDerBytesMax);
 
@@ -145,13 +148,9 @@ DropReason DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
   for (int i = 0; i + 1 < body.tags_size(); i += 2) {
     claims->tags.push_back(Tag{body.tags(i), body.tags(i + 1)});
   }
-  if (body.boot_nonce().size() != claims->boot_nonce.size() ||
-      body.x25519().size() != claims->x25519_public.size() || body.version_min() > 255 ||
-      body.version_max() > 255) {
-    return DropReason::kSemantic;
-  }
-  std::memcpy(claims->boot_nonce.data(), body.boot_nonce().data(), claims->boot_nonce.size());
-  std::memcpy(claims->x25519_public.data(), body.x25519().data(), claims->x25519_public.size());
+  if (!CopyExactly(body.boot_nonce(), &claims->boot_nonce)) return DropReason::kSemantic;
+  if (!CopyExactly(body.x25519(), &claims->x25519_public)) return DropReason::kSemantic;
+  if (body.version_min() > 255 || body.version_max() > 255) return DropReason::kSemantic;
   claims->boot_id = MakeBootId(body.cluster(), body.subject(), claims->boot_nonce);
   claims->version_min = static_cast<uint8_t>(body.version_min());
   claims->version_max = static_cast<uint8_t>(body.version_max());
@@ -240,8 +239,7 @@ DropReason DecodeSaid(const wire::StatementBody& body, StatementKind kind,
   } else if (body.has_answer()) {
     const wire::SaidAnswer& in = body.answer();
     SaidAnswer answer{{}, in.origin(), in.is_ack(), in.payload()};
-    if (in.query().size() != answer.query.size()) return DropReason::kSemantic;
-    std::memcpy(answer.query.data(), in.query().data(), answer.query.size());
+    if (!CopyExactly(in.query(), &answer.query)) return DropReason::kSemantic;
     *said = std::make_shared<const Said>(std::move(answer));
   }
   return DropReason::kNone;
@@ -250,10 +248,8 @@ DropReason DecodeSaid(const wire::StatementBody& body, StatementKind kind,
 // Null if the head is malformed.
 std::shared_ptr<const StateHead> DecodeStateHead(const wire::StateHead& in) {
   StateHead head;
-  if (in.boot_id().size() != head.boot_id.bytes.size()) return nullptr;
-  if (in.hash().size() != head.hash.bytes.size()) return nullptr;
-  std::memcpy(head.boot_id.bytes.data(), in.boot_id().data(), head.boot_id.bytes.size());
-  std::memcpy(head.hash.bytes.data(), in.hash().data(), head.hash.bytes.size());
+  if (!CopyExactly(in.boot_id(), &head.boot_id.bytes)) return nullptr;
+  if (!CopyExactly(in.hash(), &head.hash.bytes)) return nullptr;
   head.version = in.version();
   return std::make_shared<const StateHead>(head);
 }
@@ -394,7 +390,7 @@ DropReason ParseStatement(std::string_view bytes, UnverifiedStatement* parsed) {
   Statement& statement = parsed->statement;
   if (body.kind() < static_cast<uint32_t>(StatementKind::kAlive) ||
       body.kind() > static_cast<uint32_t>(StatementKind::kState) ||
-      body.certificate().size() != statement.certificate.bytes.size()) {
+      !CopyExactly(body.certificate(), &statement.certificate.bytes)) {
     return DropReason::kSemantic;
   }
   statement.kind = static_cast<StatementKind>(body.kind());
@@ -405,8 +401,6 @@ DropReason ParseStatement(std::string_view bytes, UnverifiedStatement* parsed) {
   if (is_owner != body.signer().empty()) return DropReason::kSemantic;
   statement.signer = is_owner ? body.subject() : body.signer();
   statement.incarnation = Incarnation(body.incarnation());
-  std::memcpy(statement.certificate.bytes.data(), body.certificate().data(),
-              statement.certificate.bytes.size());
   if (const uint64_t bits = body.evidence(); bits != 0) {
     // One encoding: no other bits, and no evidence that does not say that it is there.
     statement.evidence = UnpackEvidence(bits);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/wire/wire.pb.h"
@@ -15,6 +16,7 @@ namespace sotto {
 namespace {
 
 using google::protobuf::io::CodedInputStream;
+using internal::CopyExactly;
 
 constexpr uint32_t kPreambleMagic = 0x534f5431;  // "SOT1"
 constexpr uint32_t kStreamKindLast = wire::StreamMessage::kEventRowsFieldNumber;
@@ -26,13 +28,6 @@ constexpr size_t kStatementBytesMin = 65;
 template <size_t kSize>
 void Put(const std::array<uint8_t, kSize>& bytes, std::string* out) {
   out->assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-}
-
-template <size_t kSize>
-bool Get(const std::string& bytes, std::array<uint8_t, kSize>* out) {
-  if (bytes.size() != kSize) return false;
-  std::memcpy(out->data(), bytes.data(), kSize);
-  return true;
 }
 
 bool IsStatementSize(size_t size) {
@@ -225,7 +220,8 @@ DropReason DecodePacket(std::span<const uint8_t> bytes, WirePacket* packet) {
     if (!DecodeMessage(message, &packet->messages)) return DropReason::kSemantic;
   }
   for (const std::string& hash : in.want_certificates()) {
-    if (!Get(hash, &packet->want_certificates.emplace_back().bytes)) return DropReason::kSemantic;
+    if (!CopyExactly(hash, &packet->want_certificates.emplace_back().bytes))
+      return DropReason::kSemantic;
   }
   for (std::string& statement : *in.mutable_statements()) {
     packet->statements.push_back(std::move(statement));
@@ -318,7 +314,7 @@ absl::StatusOr<Preamble> DecodePreamble(std::string_view bytes) {
   if (!IsValidClusterName(out.cluster) || !IsValidMemberName(out.name)) {
     return invalid("the peer's handshake message has an invalid cluster or node name");
   }
-  if (!Get(in.boot_nonce(), &out.boot_nonce)) {
+  if (!CopyExactly(in.boot_nonce(), &out.boot_nonce)) {
     return invalid("the peer's handshake message has no boot nonce");
   }
   if (std::max(in.keys_size(), in.exposed_keys_size()) > static_cast<int>(kPreambleKeysMax)) {
@@ -649,7 +645,7 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
     case wire::StreamMessage::kWantCertificates: {
       WantCertificates out;
       for (const std::string& hash : in.want_certificates().items()) {
-        if (!Get(hash, &out.hashes.emplace_back().bytes)) {
+        if (!CopyExactly(hash, &out.hashes.emplace_back().bytes)) {
           return Malformed("a message contains an invalid certificate hash");
         }
       }
