@@ -134,23 +134,23 @@ std::vector<std::string> ValidFindingCodes(const Strings& given) {
   return valid;
 }
 
-DropReason DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
+bool DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
   // Nobody has vouched for these yet, and the boot id below is made from them.
   if (!IsValidClusterName(body.cluster()) || !IsValidMemberName(body.subject())) {
-    return DropReason::kSemantic;
+    return false;
   }
   if (body.addresses_size() > static_cast<int>(kAddressesMax) || body.tags_size() % 2 != 0) {
-    return DropReason::kSemantic;
+    return false;
   }
   for (const std::string& address : body.addresses()) {
-    if (!DecodeEndpoint(address, &claims->addresses.emplace_back())) return DropReason::kSemantic;
+    if (!DecodeEndpoint(address, &claims->addresses.emplace_back())) return false;
   }
   for (int i = 0; i + 1 < body.tags_size(); i += 2) {
     claims->tags.push_back(Tag{body.tags(i), body.tags(i + 1)});
   }
-  if (!CopyExactly(body.boot_nonce(), &claims->boot_nonce)) return DropReason::kSemantic;
-  if (!CopyExactly(body.x25519(), &claims->x25519_public)) return DropReason::kSemantic;
-  if (body.version_min() > 255 || body.version_max() > 255) return DropReason::kSemantic;
+  if (!CopyExactly(body.boot_nonce(), &claims->boot_nonce)) return false;
+  if (!CopyExactly(body.x25519(), &claims->x25519_public)) return false;
+  if (body.version_min() > 255 || body.version_max() > 255) return false;
   claims->boot_id = MakeBootId(body.cluster(), body.subject(), claims->boot_nonce);
   claims->version_min = static_cast<uint8_t>(body.version_min());
   claims->version_max = static_cast<uint8_t>(body.version_max());
@@ -159,7 +159,7 @@ DropReason DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
   if (IsValidSoftware(body.software())) claims->software = body.software();
   claims->capabilities = body.capabilities();
   claims->findings = ValidFindingCodes(body.findings());
-  return DropReason::kNone;
+  return true;
 }
 
 struct SaidEncoder {
@@ -198,10 +198,10 @@ struct SaidEncoder {
   }
 };
 
-DropReason DecodeQuery(const wire::SaidQuery& in, SaidQuery* query) {
+bool DecodeQuery(const wire::SaidQuery& in, SaidQuery* query) {
   if (in.names_size() > static_cast<int>(kFilterNamesMax) || in.tags_size() % 2 != 0 ||
       in.tags_size() > static_cast<int>(2 * kFilterTagsMax) || in.relays() > kQueryRelaysMax) {
-    return DropReason::kSemantic;
+    return false;
   }
   *query = {in.name(),
             in.payload(),
@@ -214,16 +214,16 @@ DropReason DecodeQuery(const wire::SaidQuery& in, SaidQuery* query) {
   for (int i = 0; i + 1 < in.tags_size(); i += 2) {
     query->filter.tags.push_back(Tag{in.tags(i), in.tags(i + 1)});
   }
-  return DropReason::kNone;
+  return true;
 }
 
-// Exactly the part that the kind calls for, or kSemantic.
-DropReason DecodeSaid(const wire::StatementBody& body, StatementKind kind,
-                      std::shared_ptr<const Said>* said) {
+// Exactly the part that the kind calls for, or false.
+bool DecodeSaid(const wire::StatementBody& body, StatementKind kind,
+                std::shared_ptr<const Said>* said) {
   if (body.has_event() != (kind == StatementKind::kUserEvent) ||
       body.has_query() != (kind == StatementKind::kQuery) ||
       body.has_answer() != (kind == StatementKind::kAnswer)) {
-    return DropReason::kSemantic;
+    return false;
   }
   if (body.has_event()) {
     const wire::SaidEvent& in = body.event();
@@ -233,16 +233,15 @@ DropReason DecodeSaid(const wire::StatementBody& body, StatementKind kind,
                   has_previous ? in.lamport() - in.since_previous() : 0});
   } else if (body.has_query()) {
     SaidQuery query;
-    const DropReason reason = DecodeQuery(body.query(), &query);
-    if (reason != DropReason::kNone) return reason;
+    if (!DecodeQuery(body.query(), &query)) return false;
     *said = std::make_shared<const Said>(std::move(query));
   } else if (body.has_answer()) {
     const wire::SaidAnswer& in = body.answer();
     SaidAnswer answer{{}, in.origin(), in.is_ack(), in.payload()};
-    if (!CopyExactly(in.query(), &answer.query)) return DropReason::kSemantic;
+    if (!CopyExactly(in.query(), &answer.query)) return false;
     *said = std::make_shared<const Said>(std::move(answer));
   }
-  return DropReason::kNone;
+  return true;
 }
 
 // Null if the head is malformed.
@@ -406,12 +405,10 @@ DropReason ParseStatement(std::string_view bytes, UnverifiedStatement* parsed) {
     statement.evidence = UnpackEvidence(bits);
     if (PackEvidence(*statement.evidence) != bits) return DropReason::kSemantic;
   }
-  if (statement.kind == StatementKind::kAlive) {
-    const DropReason reason = DecodeClaims(body, &statement.alive.emplace());
-    if (reason != DropReason::kNone) return reason;
+  if (statement.kind == StatementKind::kAlive && !DecodeClaims(body, &statement.alive.emplace())) {
+    return DropReason::kSemantic;
   }
-  const DropReason said = DecodeSaid(body, statement.kind, &statement.said);
-  if (said != DropReason::kNone) return said;
+  if (!DecodeSaid(body, statement.kind, &statement.said)) return DropReason::kSemantic;
   if (statement.kind == StatementKind::kState) statement.state = DecodeStateHead(body.state());
   if (!IsSound(*parsed)) return DropReason::kSemantic;
   statement.bytes.assign(bytes);
