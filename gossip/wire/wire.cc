@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <cstring>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "gossip/wire/wire.pb.h"
 
 namespace sotto {
@@ -28,6 +30,11 @@ constexpr size_t kStatementBytesMin = 65;
 template <size_t kSize>
 void Put(const std::array<uint8_t, kSize>& bytes, std::string* out) {
   out->assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+}
+
+template <typename Repeated>
+std::vector<std::string> Take(Repeated* from) {
+  return {std::make_move_iterator(from->begin()), std::make_move_iterator(from->end())};
 }
 
 bool IsStatementSize(size_t size) {
@@ -223,12 +230,8 @@ DropReason DecodePacket(std::span<const uint8_t> bytes, WirePacket* packet) {
     if (!CopyExactly(hash, &packet->want_certificates.emplace_back().bytes))
       return DropReason::kSemantic;
   }
-  for (std::string& statement : *in.mutable_statements()) {
-    packet->statements.push_back(std::move(statement));
-  }
-  for (std::string& der : *in.mutable_certificates()) {
-    packet->certificates.push_back(std::move(der));
-  }
+  packet->statements = Take(in.mutable_statements());
+  packet->certificates = Take(in.mutable_certificates());
   packet->coordinate = std::move(*in.mutable_coordinate());
   packet->clock = in.clock();
   return DropReason::kNone;
@@ -583,14 +586,6 @@ struct StreamEncoder {
   }
 };
 
-template <typename Repeated>
-std::vector<std::string> Take(Repeated* from) {
-  std::vector<std::string> out;
-  out.reserve(static_cast<size_t>(from->size()));
-  for (std::string& item : *from) out.push_back(std::move(item));
-  return out;
-}
-
 absl::StatusOr<StreamMessage> TakeStateRows(wire::StateRows& in) {
   constexpr size_t kIdBytes = sizeof(BootId::bytes);
   const auto id_at = [](const std::string& ids, size_t index) {
@@ -695,8 +690,7 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
 }  // namespace
 
 absl::StatusOr<std::string> EncodeStreamMessage(const StreamMessage& message) {
-  const absl::Status sound = std::visit(StreamChecker{}, message);
-  if (!sound.ok()) return sound;
+  SOTTO_RETURN_IF_ERROR(std::visit(StreamChecker{}, message));
   wire::StreamMessage out;
   std::visit(StreamEncoder{&out}, message);
   if (out.ByteSizeLong() > kStreamMessageBytesMax) {
@@ -725,8 +719,7 @@ absl::StatusOr<StreamMessage> DecodeStreamMessage(std::string_view bytes) {
   }
   absl::StatusOr<StreamMessage> out = TakeMessage(in);
   if (!out.ok()) return out;
-  const absl::Status sound = std::visit(StreamChecker{}, *out);
-  if (!sound.ok()) return sound;
+  SOTTO_RETURN_IF_ERROR(std::visit(StreamChecker{}, *out));
   return out;
 }
 
