@@ -3,16 +3,9 @@
 #include <algorithm>
 
 namespace sotto {
-namespace {
-
-auto NameBefore(std::string_view name) {
-  return [name](const std::unique_ptr<MemberEntry>& row) { return row->name < name; };
-}
-
-}  // namespace
 
 MemberEntry& MemberTable::Add(std::string_view name) {
-  const auto at = std::partition_point(rows_.begin(), rows_.end(), NameBefore(name));
+  const auto at = std::ranges::lower_bound(rows_, name, {}, &MemberEntry::name);
   MemberEntry& member =
       **rows_.insert(at, std::make_unique<MemberEntry>(next_number_++, name, accusers_max_));
   by_name_.Insert(member);
@@ -24,7 +17,7 @@ void MemberTable::Remove(MemberEntry& member) {
   ForgetBoot(member);
   by_name_.Erase(member);
   by_number_.Erase(member);
-  rows_.erase(std::partition_point(rows_.begin(), rows_.end(), NameBefore(member.name)));
+  rows_.erase(std::ranges::lower_bound(rows_, member.name, {}, &MemberEntry::name));
 }
 
 void MemberTable::SetBoot(MemberEntry& member, const BootId& boot_id) {

@@ -27,10 +27,6 @@ int Rank(StatementKind kind) {
   return 0;
 }
 
-auto SignerBefore(const std::string& signer) {
-  return [&signer](const StatementRef& held) { return held->signer < signer; };
-}
-
 }  // namespace
 
 bool Supersedes(const Statement& a, const Statement& b) {
@@ -48,8 +44,7 @@ MergeResult Row::Merge(StatementRef statement) {
     return MergeResult::kOwner;
   }
   if (owner_ && s.incarnation < owner_->incarnation) return MergeResult::kUnchanged;
-  const auto at =
-      std::partition_point(accusations_.begin(), accusations_.end(), SignerBefore(s.signer));
+  const auto at = std::ranges::lower_bound(accusations_, s.signer, {}, &Statement::signer);
   if (at != accusations_.end() && (*at)->signer == s.signer) {
     if (!Supersedes(s, **at)) return MergeResult::kUnchanged;
     *at = statement;
