@@ -107,14 +107,11 @@ bool NodeCipher::HasKeyMismatch(Instant now) const {
 }
 
 void NodeCipher::ForgetUnknownPeers() {
-  for (auto it = peers_.begin(); it != peers_.end();) {
-    if (context_.protocol().FindBoot(it->first)) {
-      ++it;
-      continue;
-    }
-    codec_.ForgetPeer(it->first);
-    it = peers_.erase(it);
-  }
+  std::erase_if(peers_, [this](const auto& peer) {
+    if (context_.protocol().FindBoot(peer.first)) return false;
+    codec_.ForgetPeer(peer.first);
+    return true;
+  });
 }
 
 }  // namespace sotto
