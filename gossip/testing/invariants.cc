@@ -12,11 +12,6 @@ constexpr size_t kSendsSlack = 8;
 // To how many a member hands an accusation that its answer does not end.
 constexpr uint32_t kHandedTo = 3;
 
-bool IsGone(MemberState state) {
-  return state == MemberState::kDead || state == MemberState::kForgotten ||
-         state == MemberState::kLeft;
-}
-
 size_t Digits(size_t n) {
   size_t digits = 1;
   for (; n >= 10; n /= 10) ++digits;
@@ -43,7 +38,6 @@ Invariants::Process& Invariants::At(uint32_t node) {
 void Invariants::OnStart(uint32_t node, const std::string& name) {
   At(node) = Process{};
   At(node).name = name;
-  At(node).started = true;
 }
 
 void Invariants::OnSigned(std::string_view signer, const Statement& statement) {
@@ -283,7 +277,7 @@ void Invariants::OnTable(uint32_t node, const std::vector<MemberInfo>& members) 
     auto seen = process.seen.find(member.name);
     if (seen == process.seen.end()) continue;
     // A tombstone that creates a row causes no event. A living member always causes one.
-    if ((seen->second.gone || !seen->second.known) != IsGone(member.state)) {
+    if ((seen->second.known && !seen->second.gone) != IsLiving(member.state)) {
       Fail("untold change", node, member.name,
            "is shown as " + std::string(ToString(member.state)) + ", but the events said " +
                std::string(ToString(seen->second.state)));

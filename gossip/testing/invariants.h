@@ -69,7 +69,6 @@ class Invariants {
   };
   struct Process {
     std::string name;
-    bool started = false;
     Incarnation incarnation;
     std::map<std::string, Seen, std::less<>> seen;
     std::map<std::string, Incarnation, std::less<>> stored;

@@ -62,8 +62,6 @@ class Network {
   // One way of a reliable byte stream: lost segments come back as delay.
   Duration StreamDelay(uint32_t from, uint32_t to);
 
-  uint32_t addresses() const { return addresses_; }
-
  private:
   size_t Index(uint32_t from, uint32_t to) const { return size_t{from} * addresses_ + to; }
 
