@@ -12,6 +12,13 @@ namespace {
 constexpr size_t kSocketQueue = 208;
 constexpr uint16_t kPort = 7950;  // as in FakeEndpoint
 
+// Adds a datagram to a socket's queue, or drops it if the queue is full.
+template <typename Item>
+void Enqueue(std::deque<Item>& queue, Item datagram, WorldCounters& counters) {
+  if (queue.size() < kSocketQueue) return queue.push_back(std::move(datagram));
+  ++counters.queue_full;
+}
+
 // A new message kind does not compile until it has a line here.
 struct MessageText {
   std::string operator()(const Ping& m) const { return "ping " + std::to_string(m.nonce % 9973); }
@@ -120,14 +127,7 @@ StatementRef World::SignAs(uint32_t node, const StatementDraft& draft) {
 
 void World::Post(std::shared_ptr<const Datagram> datagram) {
   Node& from = At(datagram->from);
-  if (from.traffic_held) {
-    if (from.held_sends.size() < kSocketQueue) {
-      from.held_sends.push_back(std::move(datagram));
-    } else {
-      ++counters_.queue_full;
-    }
-    return;
-  }
+  if (from.traffic_held) return Enqueue(from.held_sends, std::move(datagram), counters_);
   ++counters_.datagrams;
   if (record_max_ > 0) {
     recorded_.push_back(datagram);
@@ -159,14 +159,7 @@ void World::Replay(size_t count) {
 void World::Arrive(const std::shared_ptr<const Datagram>& datagram) {
   Node& to = At(datagram->to);
   if (!to.core) return;
-  if (to.paused || to.traffic_held) {
-    if (to.held.size() < kSocketQueue) {
-      to.held.push_back(datagram);
-    } else {
-      ++counters_.queue_full;
-    }
-    return;
-  }
+  if (to.paused || to.traffic_held) return Enqueue(to.held, datagram, counters_);
   Open(to, *datagram);
 }
 
@@ -192,18 +185,9 @@ void World::Open(Node& to, const Datagram& datagram) {
     ++counters_.wrong_boot;
     return;
   }
-  if (datagram.hello) {
-    if (to.Rejects(datagram.hello)) return;
-    if (!to.windows[datagram.from_boot].Accept(datagram.counter)) {
-      ++counters_.replays_dropped;
-      return;
-    }
-    ++counters_.delivered;
-    Input(to, "hello",
-          [&](Protocol& core, Instant now) { core.HandleStatement(now, datagram.hello); });
-    return;
-  }
-  StatementRef sender = to.core->FindBoot(datagram.from_boot);
+  if (datagram.hello && to.Rejects(datagram.hello)) return;
+  const StatementRef sender =
+      datagram.hello ? datagram.hello : to.core->FindBoot(datagram.from_boot);
   if (!sender) {
     ++counters_.unknown_boot;
     Note(to, "drop unknown", datagram.from, datagram.packet);
@@ -214,6 +198,10 @@ void World::Open(Node& to, const Datagram& datagram) {
     return;
   }
   ++counters_.delivered;
+  if (datagram.hello) {
+    return Input(to, "hello",
+                 [&](Protocol& core, Instant now) { core.HandleStatement(now, sender); });
+  }
   Note(to, "got", datagram.from, datagram.packet);
   NoteQuestions(to, *datagram.packet);
   CheckUnderstood(to, *datagram.packet);
