@@ -55,8 +55,7 @@ World::Node* World::RunningByName(const std::string& name) {
 std::set<std::string> World::Living() const {
   std::set<std::string> living;
   for (const auto& node : nodes_) {
-    if (!node->core || node->leaving || node->core->standing().name_conflict) continue;
-    living.insert(node->name);
+    if (node->IsMember()) living.insert(node->name);
   }
   return living;
 }
@@ -65,9 +64,7 @@ std::string World::WhyNotAgreed() const {
   const std::set<std::string> living = Living();
   std::optional<SetHash> hash;
   for (const auto& node : nodes_) {
-    if (!node->core || node->leaving || node->paused || node->core->standing().name_conflict) {
-      continue;
-    }
+    if (!node->IsMember() || node->paused) continue;
     size_t alive = 0;
     for (const MemberInfo& member : node->core->Members(true)) {
       bool here = member.state == MemberState::kAlive;
@@ -90,9 +87,7 @@ bool World::Agreed() const {
   // The cheap question first: tables are compared only once all hashes are equal.
   std::optional<SetHash> hash;
   for (const auto& node : nodes_) {
-    if (!node->core || node->leaving || node->paused || node->core->standing().name_conflict) {
-      continue;
-    }
+    if (!node->IsMember() || node->paused) continue;
     if (hash && node->core->set_hash() != *hash) return false;
     hash = node->core->set_hash();
   }

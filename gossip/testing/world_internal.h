@@ -44,6 +44,7 @@ struct World::Node {
         draft, testing::FakeProcess{identity.name, identity.boot_id, identity.addresses, 0,
                                     certificate, group});
   }
+  bool IsMember() const { return core && !leaving && !core->standing().name_conflict; }
   Source AsSource() const { return {name, identity.boot_id}; }
   bool Rejects(const StatementRef& statement) const {
     return revoked.contains(statement->certificate);
