@@ -59,8 +59,7 @@ absl::Status CheckNames(const CertsFlags& flags) {
                             ". _ -, starting with a letter or a digit");
     }
     if (std::count(flags.names.begin(), flags.names.end(), name) > 1) {
-      return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                        "\"" + name + "\" is given twice");
+      return UsageStatus("\"" + name + "\" is given twice");
     }
     SOTTO_RETURN_IF_ERROR(MustBeFree(flags, name));
   }

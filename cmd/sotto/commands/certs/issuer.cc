@@ -49,9 +49,8 @@ absl::StatusOr<SecretBytes> ReadRecovery(Context& context, const std::string& pa
     return ReadSecretText(path, SecretForm::kPem, {.also_owner = FolderOwner(FolderOf(path))});
   }
   if (context.streams().in_is_terminal) {
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                               "refusing to read a key from a terminal, where it would be visible"),
-                    "do", "Pass the file with --recovery FILE, or pipe it to --recovery -.");
+    return UsageStatus("refusing to read a key from a terminal, where it would be visible",
+                       "Pass the file with --recovery FILE, or pipe it to --recovery -.");
   }
   SecretBytes typed(kSecretFileBytesMax + 1);
   context.in().read(reinterpret_cast<char*>(typed.mutable_view().data()),

@@ -99,9 +99,8 @@ absl::StatusOr<ClusterKeyRef> ReadKeyToImport(Context& context, const std::strin
     return ParseClusterKeyText(text, target.cluster, target.policy);
   }
   if (context.streams().in_is_terminal) {
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                               "refusing to read a key from a terminal, where it would be visible"),
-                    "do", "Pass the key with --from FILE, or pipe it to --from -.");
+    return UsageStatus("refusing to read a key from a terminal, where it would be visible",
+                       "Pass the key with --from FILE, or pipe it to --from -.");
   }
   text.resize(4096);
   context.in().read(text.data(), static_cast<std::streamsize>(text.size()));

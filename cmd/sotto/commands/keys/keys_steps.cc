@@ -32,11 +32,6 @@ struct KeysStepsFlags {
   std::vector<std::string> skip, lock_out;
 };
 
-absl::Status UsageError(const std::string& text, const std::string& advice) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, text), "do",
-                  advice);
-}
-
 absl::StatusOr<int> RunPrepare(Context& context) {
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kStepTimeoutS));
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostKeyPrepare));
@@ -74,8 +69,9 @@ absl::StatusOr<uint64_t> FindGeneration(const ApiClient& client, const std::stri
   }
   std::vector<std::string> numbers;
   for (const uint64_t generation : found) numbers.push_back(std::to_string(generation));
-  return UsageError(id + " is the fingerprint of generations " + JoinWords(numbers),
-                    "give the generation number instead. `sotto keys ls --removed` lists all keys");
+  return UsageStatus(
+      id + " is the fingerprint of generations " + JoinWords(numbers),
+      "give the generation number instead. `sotto keys ls --removed` lists all keys");
 }
 
 // Reports a finished step. The daemon's response has no fingerprint, so the text needs a lookup.
@@ -230,8 +226,8 @@ absl::StatusOr<uint64_t> ParseGeneration(const std::string& word) {
   if (error == std::errc() && rest == end && generation > 0 && generation <= INT64_MAX) {
     return generation;
   }
-  return UsageError("GEN must be a generation number or a fingerprint, got \"" + word + "\"",
-                    "run `sotto keys ls` to see both");
+  return UsageStatus("GEN must be a generation number or a fingerprint, got \"" + word + "\"",
+                     "run `sotto keys ls` to see both");
 }
 
 absl::StatusOr<std::optional<int64_t>> ParseRetireAfter(const std::string& text) {
@@ -242,7 +238,7 @@ absl::StatusOr<std::optional<int64_t>> ParseRetireAfter(const std::string& text)
     return (*time + Duration::Millis(500)).seconds();
   const std::string why = time.ok() ? "expected at most 3650d, got \"" + text + "\""
                                     : std::string(time.status().message());
-  return UsageError("--retire-after: " + why, "sotto keys rotate --retire-after 24h");
+  return UsageStatus("--retire-after: " + why, "sotto keys rotate --retire-after 24h");
 }
 
 absl::Status CheckMemberWords(const std::vector<std::string>& names) {

@@ -40,8 +40,7 @@ struct InviteFlags {
 };
 
 absl::Status InviteUsage(const std::string& message) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message), "do",
-                  "sotto invite --help");
+  return UsageStatus(message, "sotto invite --help");
 }
 
 absl::StatusOr<int64_t> ValidSeconds(const InviteFlags& flags) {

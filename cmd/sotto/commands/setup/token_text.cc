@@ -70,9 +70,10 @@ absl::StatusOr<std::optional<InviteToken>> TokenFrom(absl::StatusOr<std::string>
 }
 
 absl::Status Usage(const std::string& message) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message), "do",
-                  "Pass the token as an argument, with --token-file FILE, on standard input or in "
-                  "SOTTO_TOKEN.");
+  return UsageStatus(
+      message,
+      "Pass the token as an argument, with --token-file FILE, on standard input or in "
+      "SOTTO_TOKEN.");
 }
 
 absl::StatusOr<std::optional<InviteToken>> TokenFromFile(Context& context,
