@@ -51,8 +51,8 @@ absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir
 std::vector<std::string> FormerCertificates(const std::string& dir, const std::string& name);
 
 absl::StatusOr<int> RunCreateCa(Context& context, const CertsFlags& flags);
-int RunIssue(Context& context, const CertsFlags& flags);
-int RunRevoke(Context& context, const CertsFlags& flags);
+absl::StatusOr<int> RunIssue(Context& context, const CertsFlags& flags);
+absl::StatusOr<int> RunRevoke(Context& context, const CertsFlags& flags);
 
 inline constexpr int64_t kDayS = 86'400;
 

@@ -151,13 +151,11 @@ Evictions KnownEvictions(const Context& context, const Authority& authority) {
 
 }  // namespace
 
-int RunIssue(Context& context, const CertsFlags& flags) {
+absl::StatusOr<int> RunIssue(Context& context, const CertsFlags& flags) {
   const AuthorityLock lock(flags.dir);
-  absl::Status status = CheckNames(flags);
-  if (!status.ok()) return context.Fail(status);
+  SOTTO_RETURN_IF_ERROR(CheckNames(flags));
   Authority authority;
-  status = LoadAuthority(flags.dir, &authority);
-  if (!status.ok()) return context.Fail(status);
+  SOTTO_RETURN_IF_ERROR(LoadAuthority(flags.dir, &authority));
   const Evictions evictions = KnownEvictions(context, authority);
   json::array issued;
   for (const std::string& name : flags.names) {
@@ -179,7 +177,7 @@ int RunIssue(Context& context, const CertsFlags& flags) {
   for (const char* key : {"subject", "certificate", "key", "not_after"}) {
     view.fields.push_back({.name = key, .text = JsonCells(issued, key)});
   }
-  if (context.format() != Format::kTable && context.format() != Format::kWide) {
+  if (!context.prints_table()) {
     return PrintList(context, envelope, view);
   }
   for (const json::value& row : issued) {

@@ -162,32 +162,28 @@ json::value Envelope(const CertsFlags& flags, const std::vector<Revoked>& revoke
 
 }  // namespace
 
-int RunRevoke(Context& context, const CertsFlags& flags) {
+absl::StatusOr<int> RunRevoke(Context& context, const CertsFlags& flags) {
   const AuthorityLock lock(flags.dir);
   Authority authority;
-  const absl::Status loaded = LoadAuthority(flags.dir, &authority);
-  if (!loaded.ok()) return context.Fail(loaded);
+  SOTTO_RETURN_IF_ERROR(LoadAuthority(flags.dir, &authority));
   const std::string& ca_pem = authority.pem.certificate_pem;
-  const auto trust = TrustStore::Create(ca_pem, "", authority.cluster, 1);
-  if (!trust.ok()) return context.Fail(trust.status());
+  SOTTO_ASSIGN_OR_RETURN(const auto trust, TrustStore::Create(ca_pem, "", authority.cluster, 1));
   std::vector<Revoked> revoked;
   std::vector<std::string> unchecked;
   std::vector<api::MemberCertificate> in_use;
   if (!flags.names.empty()) in_use = CertificatesInUse(context, authority);
   for (const std::string& word : flags.names) {
-    const absl::Status found = Resolve(word, flags, authority, **trust, &revoked);
+    const absl::Status found = Resolve(word, flags, authority, *trust, &revoked);
     const bool is_in_use = AddInUse(word, in_use, authority, &revoked);
-    if (!found.ok() && !(is_in_use && absl::IsNotFound(found))) return context.Fail(found);
+    if (!found.ok() && !(is_in_use && absl::IsNotFound(found))) return found;
     const bool is_node =
         !revoked.empty() &&
         revoked.back().subject == ToUri({authority.cluster, CertificateRole::kNode, word});
     if (is_node && !is_in_use) unchecked.push_back(word);
   }
-  const auto list = WriteList(flags, authority, revoked);
-  if (!list.ok()) return context.Fail(list.status());
-  const auto read = TrustStore::Create(ca_pem, *list, authority.cluster, 1);
-  if (!read.ok()) return context.Fail(read.status());
-  const RevocationListInfo info = (*read)->RevocationLists().front();
+  SOTTO_ASSIGN_OR_RETURN(const auto list, WriteList(flags, authority, revoked));
+  SOTTO_ASSIGN_OR_RETURN(const auto read, TrustStore::Create(ca_pem, list, authority.cluster, 1));
+  const RevocationListInfo info = read->RevocationLists().front();
   const int exit = PrintOne(context, Envelope(flags, revoked, info), [&](std::ostream& out) {
     for (const Revoked& one : revoked) {
       out << Escape("revoked " + (one.subject.empty() ? "" : one.subject + ", ") + "serial " +
