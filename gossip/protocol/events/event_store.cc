@@ -78,11 +78,9 @@ void UserEventStore::Erase(Events::const_iterator it) {
 }
 
 void UserEventStore::DropSignedBy(std::span<const Hash256> certificates) {
-  for (auto it = events_.cbegin(); it != events_.cend();) {
-    const auto next = std::next(it);
-    const auto& by = it->second->certificate;
-    if (std::find(certificates.begin(), certificates.end(), by) != certificates.end()) Erase(it);
-    it = next;
+  for (auto next = events_.cbegin(); next != events_.cend();) {
+    const auto it = next++;
+    if (std::ranges::count(certificates, it->second->certificate) > 0) Erase(it);
   }
 }
 
@@ -115,10 +113,9 @@ std::optional<UserEvent> EventCoalescer::Add(Instant now, UserEvent event) {
 
 std::vector<UserEvent> EventCoalescer::TakeDue(Instant now) {
   std::vector<Held> due;
-  for (auto it = held_.begin(); it != held_.end();) {
-    const auto next = std::next(it);
+  for (auto next = held_.begin(); next != held_.end();) {
+    const auto it = next++;
     if (it->second.due <= now) due.push_back(std::move(held_.extract(it).mapped()));
-    it = next;
   }
   std::sort(due.begin(), due.end(), [](const Held& a, const Held& b) { return a.order < b.order; });
   std::vector<UserEvent> events;

@@ -198,13 +198,10 @@ StatementRef AnswerOutbox::Find(const QueryKey& query) const {
 
 std::vector<AnswerOutbox::Due> AnswerOutbox::TakeDue(Instant now) {
   std::vector<Due> due;
-  for (auto it = entries_.begin(); it != entries_.end();) {
+  for (auto next = entries_.begin(); next != entries_.end();) {
+    const auto it = next++;
     Entry& entry = it->second;
-    const auto next = std::next(it);
-    if (entry.due > now) {
-      it = next;
-      continue;
-    }
+    if (entry.due > now) continue;
     if (now >= entry.deadline && entry.sends > 0) {
       entries_.erase(it);
     } else {
@@ -218,7 +215,6 @@ std::vector<AnswerOutbox::Due> AnswerOutbox::TakeDue(Instant now) {
       // What is due at its deadline is only taken out.
       if (entry.due <= now || entry.sends >= kSendsMax) entries_.erase(it);
     }
-    it = next;
   }
   return due;
 }
