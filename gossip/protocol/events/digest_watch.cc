@@ -32,9 +32,8 @@ void DigestWatch::NoteTheirs(Instant now, uint32_t member, uint64_t digest) {
 }
 
 bool DigestWatch::Counts(const Seen& seen) const {
-  return std::find(history_.begin(), history_.end(), seen.digest) == history_.end() &&
-         std::find(fruitless_.begin(), fruitless_.end(), std::pair(own_, seen.digest)) ==
-             fruitless_.end();
+  return std::ranges::count(history_, seen.digest) == 0 &&
+         std::ranges::count(fruitless_, std::pair(own_, seen.digest)) == 0;
 }
 
 Instant DigestWatch::DueAt(uint32_t member, const Seen& seen) const {
@@ -79,9 +78,8 @@ void DigestWatch::Finished(Instant now, const Due& with, uint64_t own_before, Ex
     std::erase_if(seen_, [this](const auto& entry) { return !Counts(entry.second); });
   }
   if (back_offs_.size() >= kBackOffsMax && !back_offs_.contains(with.member)) {
-    back_offs_.erase(std::min_element(
-        back_offs_.begin(), back_offs_.end(),
-        [](const auto& a, const auto& b) { return a.second.until < b.second.until; }));
+    back_offs_.erase(
+        std::ranges::min_element(back_offs_, {}, [](auto& one) { return one.second.until; }));
   }
   BackOff& back_off = back_offs_[with.member];
   if (exchange == Exchange::kNotHeld) {

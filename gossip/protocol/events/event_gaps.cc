@@ -45,8 +45,7 @@ uint64_t EventGaps::Newest(const std::string& sender) const {
 void EventGaps::NoteNewest(const std::string& sender, uint64_t lamport) {
   newest_[sender] = std::max(Newest(sender), lamport);
   if (newest_.size() <= kSendersMax) return;
-  newest_.erase(std::min_element(newest_.begin(), newest_.end(),
-                                 [](const auto& a, const auto& b) { return a.second < b.second; }));
+  newest_.erase(std::ranges::min_element(newest_, {}, [](auto& one) { return one.second; }));
 }
 
 }  // namespace sotto

@@ -115,9 +115,8 @@ bool HeardQueries::Admit(const Statement& query) {
   auto it = origins_.find(query.signer);
   if (it == origins_.end()) {
     if (origins_.size() >= kOriginsMax) {
-      origins_.erase(std::min_element(
-          origins_.begin(), origins_.end(),
-          [](const auto& a, const auto& b) { return a.second.used < b.second.used; }));
+      origins_.erase(
+          std::ranges::min_element(origins_, {}, [](auto& one) { return one.second.used; }));
     }
     it = origins_.emplace(query.signer, Record{boot_number, 0, {}, 0, query.certificate}).first;
   }
