@@ -227,8 +227,9 @@ DropReason DecodePacket(std::span<const uint8_t> bytes, WirePacket* packet) {
     if (!DecodeMessage(message, &packet->messages)) return DropReason::kSemantic;
   }
   for (const std::string& hash : in.want_certificates()) {
-    if (!CopyExactly(hash, &packet->want_certificates.emplace_back().bytes))
+    if (!CopyExactly(hash, &packet->want_certificates.emplace_back().bytes)) {
       return DropReason::kSemantic;
+    }
   }
   packet->statements = Take(in.mutable_statements());
   packet->certificates = Take(in.mutable_certificates());
