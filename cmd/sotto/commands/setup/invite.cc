@@ -173,9 +173,8 @@ absl::StatusOr<std::vector<std::string>> ConfirmEachGroupToken(const ApiClient& 
   std::set<std::string> issuers;
   for (const api::Token& row : tokens->data) {
     if (row.state != "revoked" || row.group.empty()) continue;
-    const auto envelope = client.Call(api::kPostTokenRevoke, {.id = row.id});
-    if (!envelope.ok()) return envelope.status();
-    issuers.insert(envelope->data.unconfirmed.begin(), envelope->data.unconfirmed.end());
+    SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostTokenRevoke, {.id = row.id}));
+    issuers.insert(envelope.data.unconfirmed.begin(), envelope.data.unconfirmed.end());
   }
   return std::vector<std::string>(issuers.begin(), issuers.end());
 }
