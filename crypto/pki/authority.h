@@ -53,15 +53,6 @@ struct IssueRequest {
   // not told.
   int64_t admitted_unix_ms = 0;
   GroupMark mark = {};
-
-  // Deviations that only tests ask for: each makes one of the certificates a node must refuse.
-  bool omit_usage = false;         // no extended key usage
-  bool server_usage_only = false;  // or client_usage_only
-  bool client_usage_only = false;
-  bool common_name_only = false;  // no URI; the name in CN
-  std::string uri_override;       // this text as the URI instead of the identity
-  bool weak_rsa = false;          // RSA-1024
-  bool issuer_unchecked = false;  // signs with whatever certificate is given, a leaf too
 };
 
 // A leaf under the authority: critical basicConstraints CA:FALSE, keyUsage digitalSignature, EKU

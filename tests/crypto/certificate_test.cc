@@ -102,12 +102,11 @@ TEST_F(CertificateTest, ALeafIsNoAuthority) {
   IssueRequest request = pki_.Request("gw-2");
   request.not_after_unix_s -= 10;
   EXPECT_THAT(IssueCertificate(leaf, request), HasCode("CA_UNREADABLE"));
-  request.issuer_unchecked = true;
-  auto forged = IssueCertificate(leaf, request);
-  SOTTO_ASSERT_OK(forged);
-  EXPECT_THAT(Verify(*forged), HasCode("CERT_UNTRUSTED"));
-  forged->certificate_pem += leaf.certificate_pem;
-  EXPECT_THAT(Verify(*forged), HasCode("CERT_UNTRUSTED"));
+  PemPair forged = pki_.Make(
+      {.issuer = &leaf, .organization = "forged", .uris = {"sotto://edge-prod/node/gw-2"}});
+  EXPECT_THAT(Verify(forged), HasCode("CERT_UNTRUSTED"));
+  forged.certificate_pem += leaf.certificate_pem;
+  EXPECT_THAT(Verify(forged), HasCode("CERT_UNTRUSTED"));
 }
 
 TEST_F(CertificateTest, AnAuthorityIsNoMember) {
@@ -171,7 +170,7 @@ TEST_F(CertificateTest, Expired) {
 }
 
 TEST_F(CertificateTest, GraceIsForTheLeafsEndAlone) {
-  IssueRequest request = pki_.Request("gw-1");
+  OddRequest request = pki_.Request("gw-1");
   request.not_before_unix_s = kNow - 10 * kDayS;
   request.not_after_unix_s = kNow;
   const PemPair pair = pki_.Issue(request);
@@ -193,7 +192,7 @@ TEST_F(CertificateTest, NotYetValid) {
 // ---- for what -----------------------------------------------------------------------------------
 
 TEST_F(CertificateTest, UsageMustBeBoth) {
-  IssueRequest request = pki_.Request("gw-1");
+  OddRequest request = pki_.Request("gw-1");
   request.server_usage_only = true;
   EXPECT_THAT(Verify(pki_.Issue(request)), HasCode("CERT_WRONG_USAGE"));
   request = pki_.Request("gw-1");
@@ -211,7 +210,7 @@ TEST_F(CertificateTest, UsageMustBeBoth) {
 // ---- who it names -------------------------------------------------------------------------------
 
 TEST_F(CertificateTest, CommonNameDoesNotCount) {
-  IssueRequest request = pki_.Request("gw-1");
+  OddRequest request = pki_.Request("gw-1");
   request.common_name_only = true;
   const PemPair pair = pki_.Issue(request);
   EXPECT_EQ(pki_.Use(pair)->certificate()->SubjectText(), "CN=gw-1,O=edge-prod");
@@ -256,7 +255,7 @@ TEST_F(CertificateTest, UriGoesThereAndBack) {
 }
 
 TEST_F(CertificateTest, OtherCluster) {
-  IssueRequest request = pki_.Request("gw-1");
+  OddRequest request = pki_.Request("gw-1");
   request.uri_override = "sotto://edge-test/node/gw-1";
   // Our CA's name constraints already forbid it to OpenSSL …
   EXPECT_THAT(Verify(pki_.Issue(request)), HasCode("CERT_OTHER_CLUSTER"));
@@ -288,7 +287,7 @@ TEST_F(CertificateTest, AdminIsNoNodeAndTheReverse) {
 // ---- how strong ---------------------------------------------------------------------------------
 
 TEST_F(CertificateTest, WeakKeysAndDigests) {
-  IssueRequest request = pki_.Request("gw-1");
+  OddRequest request = pki_.Request("gw-1");
   request.weak_rsa = true;
   EXPECT_THAT(Verify(pki_.Issue(request)), HasCode("CERT_WEAK_KEY"));
   EXPECT_THAT(

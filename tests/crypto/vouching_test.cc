@@ -154,10 +154,10 @@ TEST_F(VouchingTest, NamesMatchByteForByte) {
 }
 
 TEST_F(VouchingTest, ACommonNameNeverCounts) {
-  IssueRequest request = pki_.Request("gw-1");
+  OddRequest request = pki_.Request("gw-1");
   request.common_name_only = true;
   request.not_after_unix_s = pki_.now() + 60;
-  const CredentialsRef company = pki_.Use(IssueCertificate(root_, request).value());
+  const CredentialsRef company = pki_.Use(IssueOdd(root_, request));
   EXPECT_EQ(Verdict(Vouch(company), "dns:{name}"), "CERT_NO_IDENTITY");
 }
 
@@ -169,12 +169,11 @@ TEST_F(VouchingTest, ASharedIdentityTakesAnyNameButOnlyThatIdentity) {
 TEST_F(VouchingTest, CasGroupMembersAndVouchedCertificatesNeverVouch) {
   EXPECT_EQ(Verdict(Vouch(Company({.is_ca = true}))), "CERT_WRONG_USAGE");
   EXPECT_EQ(Verdict(Vouch(Vouch(Company()))), "CERT_UNTRUSTED");
-  IssueRequest request = pki_.Request("gw-1");
+  OddRequest request = pki_.Request("gw-1");
   request.not_after_unix_s = pki_.now() + 60;
   request.uri_override = "spiffe://corp/gw-1";
   const auto verdict = [&] {
-    return Verdict(Vouch(pki_.Use(IssueCertificate(root_, request).value())),
-                   "uri:spiffe://corp/{name}");
+    return Verdict(Vouch(pki_.Use(IssueOdd(root_, request))), "uri:spiffe://corp/{name}");
   };
   EXPECT_EQ(verdict(), "gw-1");
   request.mark = {"web", "token"};

@@ -12,6 +12,7 @@
 #include "store/cluster_key.h"
 #include "store/open_store.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/test_pki.h"
 #include "tests/support/wait.h"
 
 namespace sotto {
@@ -233,7 +234,7 @@ TEST_F(Outsiders, NoCertificateFilesDoNotStart) {
 // one says so itself; its code tells which.
 struct WrongCertificate {
   const char* name;
-  void (*spoil)(IssueRequest& request);
+  void (*spoil)(OddRequest& request);
   const char* code;
 };
 
@@ -247,14 +248,12 @@ TEST_P(WrongCertificates, AreRefusedAtStartUnderTheirCode) {
   const int64_t now = std::time(nullptr);
   LabNodeSpec spec;
   spec.name = "n1";
-  IssueRequest request;
+  OddRequest request;
   request.identity = {lab_->options().cluster, CertificateRole::kNode, "n1"};
   request.not_before_unix_s = now - 300;
   request.not_after_unix_s = now + 86'400;
   GetParam().spoil(request);
-  const auto leaf = IssueCertificate(lab_->authority(), request);
-  ASSERT_TRUE(leaf.ok()) << leaf.status();
-  spec.certificate = *leaf;
+  spec.certificate = IssueOdd(lab_->authority(), request);
   ASSERT_TRUE(lab_->AddNode(spec).ok());
   ASSERT_TRUE(lab_->Start(0).ok());
   EXPECT_EQ(lab_->process(0)->Wait(Seconds(10)), 78);
@@ -264,21 +263,20 @@ TEST_P(WrongCertificates, AreRefusedAtStartUnderTheirCode) {
 INSTANTIATE_TEST_SUITE_P(
     Table43, WrongCertificates,
     testing::Values(
-        WrongCertificate{"NoUsage", [](IssueRequest& r) { r.omit_usage = true; }, "CERT_NO_USAGE"},
-        WrongCertificate{"ServerOnly", [](IssueRequest& r) { r.server_usage_only = true; },
+        WrongCertificate{"NoUsage", [](OddRequest& r) { r.omit_usage = true; }, "CERT_NO_USAGE"},
+        WrongCertificate{"ServerOnly", [](OddRequest& r) { r.server_usage_only = true; },
                          "CERT_WRONG_USAGE"},
-        WrongCertificate{"ClientOnly", [](IssueRequest& r) { r.client_usage_only = true; },
+        WrongCertificate{"ClientOnly", [](OddRequest& r) { r.client_usage_only = true; },
                          "CERT_WRONG_USAGE"},
-        WrongCertificate{"CommonNameOnly", [](IssueRequest& r) { r.common_name_only = true; },
+        WrongCertificate{"CommonNameOnly", [](OddRequest& r) { r.common_name_only = true; },
                          "CERT_NO_IDENTITY"},
-        WrongCertificate{"OtherName", [](IssueRequest& r) { r.identity.name = "n2"; },
+        WrongCertificate{"OtherName", [](OddRequest& r) { r.identity.name = "n2"; },
                          "CERT_WRONG_NAME"},
-        WrongCertificate{"OtherCluster", [](IssueRequest& r) { r.identity.cluster = "elsewhere"; },
+        WrongCertificate{"OtherCluster", [](OddRequest& r) { r.identity.cluster = "elsewhere"; },
                          "CERT_OTHER_CLUSTER"},
-        WrongCertificate{"Admin",
-                         [](IssueRequest& r) { r.identity.role = CertificateRole::kAdmin; },
+        WrongCertificate{"Admin", [](OddRequest& r) { r.identity.role = CertificateRole::kAdmin; },
                          "CERT_WRONG_ROLE"},
-        WrongCertificate{"WeakRsa", [](IssueRequest& r) { r.weak_rsa = true; }, "CERT_WEAK_KEY"}),
+        WrongCertificate{"WeakRsa", [](OddRequest& r) { r.weak_rsa = true; }, "CERT_WEAK_KEY"}),
     [](const auto& row) { return std::string(row.param.name); });
 
 }  // namespace

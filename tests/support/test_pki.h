@@ -32,6 +32,21 @@ struct OddCertificate {
   const PemPair* key_of = nullptr;              // reuses this key, as a renewal can
 };
 
+// A request with defects. Each one makes a certificate that a node must refuse.
+struct OddRequest : IssueRequest {
+  OddRequest(const IssueRequest& good = {}) : IssueRequest(good) {}  // NOLINT(runtime/explicit)
+
+  bool omit_usage = false;  // no extended key usage
+  bool server_usage_only = false;
+  bool client_usage_only = false;
+  bool common_name_only = false;  // no URI; the name is in the CN
+  std::string uri_override;       // replaces the URI of the identity
+  bool weak_rsa = false;          // RSA-1024
+};
+
+// Calls IssueCertificate, adds the defects and signs the certificate again.
+PemPair IssueOdd(const PemPair& authority, const OddRequest& request);
+
 class TestPki {
  public:
   // `now_unix_s` 0: the machine's clock.
@@ -46,6 +61,7 @@ class TestPki {
   // A good request for a node, for the caller to spoil: 30 days from five minutes ago.
   IssueRequest Request(std::string_view name) const;
   PemPair Issue(const IssueRequest& request) const;
+  PemPair Issue(const OddRequest& request) const { return IssueOdd(authority_, request); }
   PemPair Issue(std::string_view name) const { return Issue(Request(name)); }
   PemPair Make(const OddCertificate& odd) const;
 
