@@ -8,7 +8,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/schema.h"
-#include "store/sql/sql_internal.h"
 
 namespace sotto {
 
@@ -29,7 +28,7 @@ absl::StatusOr<bool> HasForeignTables(SqlTransaction& transaction) {
 
 absl::StatusOr<bool> HasForeignTables(Database& database) {
   if (database.dialect() == SqlDialect::kSqlite) return false;
-  return internal::TransactForValue(database, SqlMode::kRead, [](SqlTransaction& transaction) {
+  return TransactForValue(database, SqlMode::kRead, [](SqlTransaction& transaction) {
     return HasForeignTables(transaction);
   });
 }

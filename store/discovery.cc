@@ -15,7 +15,6 @@
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
 #include "store/schema.h"
-#include "store/sql/sql_internal.h"
 
 namespace sotto {
 namespace {
@@ -109,7 +108,7 @@ std::invoke_result_t<Body, SqlTransaction&> TransactIfOwner(Database& database, 
       database.Transact(SqlMode::kRead, std::mem_fn(&SqlTransaction::CheckOwner), deadline);
   const bool is_unknown = ErrorCode(owner) == codes::kDbTableMissing || IsNotAllowed(owner);
   if (!owner.ok() && !is_unknown) return owner;
-  return internal::TransactForValue(database, mode, body, deadline);
+  return TransactForValue(database, mode, body, deadline);
 }
 
 }  // namespace

@@ -148,7 +148,7 @@ absl::Status DoSteps(Database& database, SqlTransaction& transaction, int64_t ve
 
 absl::StatusOr<int64_t> ReadSchemaVersion(Database& database, SqlTime deadline) {
   const absl::StatusOr<int64_t> version =
-      internal::TransactForValue(database, SqlMode::kRead, &VersionIn, deadline);
+      TransactForValue(database, SqlMode::kRead, &VersionIn, deadline);
   return ErrorCode(version.status()) == codes::kDbTableMissing ? 0 : version;
 }
 

@@ -43,7 +43,7 @@ std::string SystemsTable::DisplayUrl() const { return database().display_url(); 
 
 absl::StatusOr<std::string> SystemsTable::Get(std::string_view name) {
   SOTTO_RETURN_IF_ERROR(CheckSizes(name, {}));
-  return internal::TransactForValue(database(), SqlMode::kRead, [&](SqlTransaction& transaction) {
+  return TransactForValue(database(), SqlMode::kRead, [&](SqlTransaction& transaction) {
     return ReadSystemsRow(transaction, name);
   });
 }
@@ -91,7 +91,7 @@ absl::Status SystemsTable::Replace(std::string_view name,
 absl::StatusOr<std::string> SystemsTable::RowForKey(std::string_view cluster, std::string_view row,
                                                     std::string_view value) {
   if (database_ == nullptr || !IsWrappedKey(value)) return std::string(row);
-  return internal::TransactForValue(*database_, SqlMode::kRead, [&](SqlTransaction& transaction) {
+  return TransactForValue(*database_, SqlMode::kRead, [&](SqlTransaction& transaction) {
     return ChooseKeyRow(transaction, cluster, row, value);
   });
 }

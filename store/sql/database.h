@@ -23,8 +23,10 @@
 #include <list>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -109,6 +111,21 @@ class Database {
   bool may_commit_hang_ = false;  // the last commit of a write got no answer
   SqlTime next_primary_search_;   // until then, reads stay on a read-only server
 };
+
+// As Database::Transact, for a body that returns a StatusOr. Returns the value of the attempt that
+// has committed.
+template <typename Body>
+auto TransactForValue(Database& database, SqlMode mode, const Body& body,
+                      std::optional<SqlTime> deadline = {}) {
+  std::invoke_result_t<Body, SqlTransaction&> value;
+  const auto keep = [&](SqlTransaction& transaction) {
+    return (value = body(transaction)).status();
+  };
+  const absl::Status status =
+      deadline ? database.Transact(mode, keep, *deadline) : database.Transact(mode, keep);
+  if (!status.ok()) value = status;
+  return value;
+}
 
 }  // namespace sotto
 

@@ -7,7 +7,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -95,19 +94,6 @@ inline std::string FirstLine(std::string_view text) {
   text = text.substr(0, text.find('\n'));
   while (!text.empty() && (text.back() == ' ' || text.back() == '\r')) text.remove_suffix(1);
   return std::string(text);
-}
-
-// As Database::Transact, for a body that returns a StatusOr. Returns the value of the attempt that
-// has committed.
-template <typename Body, typename... Deadline>
-auto TransactForValue(Database& database, SqlMode mode, const Body& body, Deadline... deadline) {
-  std::invoke_result_t<Body, SqlTransaction&> value;
-  const auto keep = [&](SqlTransaction& transaction) {
-    return (value = body(transaction)).status();
-  };
-  if (absl::Status status = database.Transact(mode, keep, deadline...); !status.ok())
-    value = status;
-  return value;
 }
 
 // Asks whether a server is a standby or is set to read-only, even if this user could still write.

@@ -428,7 +428,7 @@ absl::StatusOr<KekSurvey> SurveyStore(Database& database, std::string_view clust
     survey.AddSystems(rows);
     return survey.Take();
   };
-  return ReadValue(database, read, deadline);
+  return TransactForValue(database, SqlMode::kRead, read, deadline);
 }
 
 absl::StatusOr<RekeyReport> RekeyStore(Database& database, const RekeyParams& params) {

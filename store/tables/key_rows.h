@@ -13,7 +13,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -190,20 +189,6 @@ struct KeyEvent {
 
 // The channel of NOTIFY (PostgreSQL) on which changes are told; its payload is the cluster's name.
 inline constexpr std::string_view kKeysChannel = "sotto_keys";
-
-// Runs `read` in a read-only transaction. Returns its StatusOr, or the transaction's error.
-template <typename Read>
-auto ReadValue(Database& database, const Read& read, std::optional<SqlTime> deadline = {}) {
-  std::invoke_result_t<Read, SqlTransaction&> result;
-  const auto body = [&](SqlTransaction& transaction) {
-    result = read(transaction);
-    return result.status();
-  };
-  const absl::Status status = deadline ? database.Transact(SqlMode::kRead, body, *deadline)
-                                       : database.Transact(SqlMode::kRead, body);
-  if (!status.ok()) result = status;
-  return result;
-}
 
 // All rows of the cluster, locked or not. Without `tables`, for a store that no node has used yet:
 // what Systems holds.

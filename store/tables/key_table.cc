@@ -476,7 +476,8 @@ absl::StatusOr<bool> KeyTable::LeaveForeignRow(const KeyRows& seen, const KeyPol
   if (!HasUnknownSharedValue(seen)) return false;
   // Every member sees each UPDATE, so the first check takes no lock.
   const auto read = [&](SqlTransaction& sql) { return FindLoadedKeyOwner(sql, cluster_, seen); };
-  SOTTO_ASSIGN_OR_RETURN(const std::string owner, ReadValue(*database_, read));
+  SOTTO_ASSIGN_OR_RETURN(const std::string owner,
+                         TransactForValue(*database_, SqlMode::kRead, read));
   if (owner.empty()) return false;
   bool has_left = false;
   const auto leave = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
@@ -630,18 +631,15 @@ absl::Status KeyTable::Record(std::span<const KeyMember> members, std::optional<
 }
 
 absl::StatusOr<bool> KeyTable::ForgetMember(std::string_view name) {
-  bool had_row = false;
-  const auto remove = [&](SqlTransaction& transaction) -> absl::Status {
+  const auto remove = [&](SqlTransaction& transaction) -> absl::StatusOr<bool> {
     SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
     SOTTO_ASSIGN_OR_RETURN(
         const SqlResult result,
         transaction.Run("DELETE FROM ClusterMembers WHERE ClusterName = ? AND Name = ?",
                         {cluster_, name}));
-    had_row = result.changed > 0;
-    return absl::OkStatus();
+    return result.changed > 0;
   };
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, remove));
-  return had_row;
+  return TransactForValue(*database_, SqlMode::kLocked, remove);
 }
 
 namespace {
@@ -774,13 +772,14 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
 }
 
 absl::StatusOr<std::vector<KeyEvent>> KeyTable::History(size_t limit) {
-  return ReadValue(*database_,
-                   [&](SqlTransaction& sql) { return ReadKeyEvents(sql, cluster_, limit); });
+  return TransactForValue(*database_, SqlMode::kRead,
+                          [&](SqlTransaction& sql) { return ReadKeyEvents(sql, cluster_, limit); });
 }
 
 absl::StatusOr<std::optional<KeyProvenance>> KeyTable::ReadProvenance(KeyId id) {
   const auto read = [&](SqlTransaction& sql) { return ReadNoteRow(sql, cluster_, ToString(id)); };
-  SOTTO_ASSIGN_OR_RETURN(const std::string note, ReadValue(*database_, read));
+  SOTTO_ASSIGN_OR_RETURN(const std::string note,
+                         TransactForValue(*database_, SqlMode::kRead, read));
   return DecodeProvenance(note);
 }
 

@@ -290,7 +290,8 @@ absl::Status Copy::Compare(const Holding& from) {
   const auto read = [&](SqlTransaction& target) {
     return ReadHolding(target, params_.cluster, /*lock=*/false);
   };
-  SOTTO_ASSIGN_OR_RETURN(const Holding back, ReadValue(target_, read, params_.deadline));
+  SOTTO_ASSIGN_OR_RETURN(const Holding back,
+                         TransactForValue(target_, SqlMode::kRead, read, params_.deadline));
   const std::string table = DifferenceOf(from, back);
   if (table.empty()) return absl::OkStatus();
   return CodedError(

@@ -579,7 +579,8 @@ bool KeyReconciler::MarkOwnRowLeft(std::chrono::milliseconds timeout) {
   };
   // The read follows the mark, so one of several replicas that stop together finds no other user.
   if (!table.Record({&own, 1}, deadline).ok()) return had_other_user;
-  const absl::StatusOr<ClusterRows> rows = ReadValue(parts_.database, read, deadline);
+  const absl::StatusOr<ClusterRows> rows =
+      TransactForValue(parts_.database, SqlMode::kRead, read, deadline);
   if (!rows.ok()) return had_other_user;
   UpdateRoster(env_, *env_.View(), &parts_.roster);
   const std::set<std::string> live = parts_.roster.Get().live;

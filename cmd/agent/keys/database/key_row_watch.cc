@@ -67,7 +67,8 @@ absl::Status KeyRowWatch::CheckSharedRow(KeyId active) {
   if (now_ms < next_check_ms_) return absl::OkStatus();
   next_check_ms_ = now_ms + poll_ms / 2;
   const auto read = [&](SqlTransaction& sql) { return ReadSharedRowState(sql, cluster, active); };
-  SOTTO_ASSIGN_OR_RETURN(const SharedRowState state, ReadValue(parts_.database, read));
+  SOTTO_ASSIGN_OR_RETURN(const SharedRowState state,
+                         TransactForValue(parts_.database, SqlMode::kRead, read));
   if (!state.is_change_ignored) {
     report_change_at_ms_.reset();
   } else if (!report_change_at_ms_) {

@@ -242,7 +242,8 @@ std::string StoreProbe::Answer(const std::string& body) const {
     return ReadNoteRow(transaction, parts_.settings.cluster, ProbeNoteOf(number));
   };
   const SqlTime deadline = std::chrono::steady_clock::now() + kProbeReadTime;
-  const absl::StatusOr<std::string> note = ReadValue(parts_.database, read, deadline);
+  const absl::StatusOr<std::string> note =
+      TransactForValue(parts_.database, SqlMode::kRead, read, deadline);
   if (!note.ok()) return {};
   return note->empty() ? kProbeMissing : kProbeFound;
 }

@@ -29,7 +29,7 @@ KeyRows KeysOfDatabase(Database& database, const std::string& cluster) {
     SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
     return ReadKeysOnly(transaction, cluster);
   };
-  return ReadValue(database, read).value_or(KeyRows());
+  return TransactForValue(database, SqlMode::kRead, read).value_or(KeyRows());
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ absl::StatusOr<ClusterRows> ReadRowsForAdmission(Database& database, const std::
     const auto query = [&](SqlTransaction& transaction) {
       return ReadKeyRows(transaction, cluster, /*lock=*/false, has_tables);
     };
-    return ReadValue(database, query, deadline);
+    return TransactForValue(database, SqlMode::kRead, query, deadline);
   };
   absl::StatusOr<ClusterRows> rows = read(/*has_tables=*/true);
   if (ErrorCode(rows.status()) == codes::kDbTableMissing || IsNotAllowed(rows.status()))
