@@ -26,9 +26,11 @@ struct BootstrapFlags {
   int64_t not_after_unix_s = std::numeric_limits<int64_t>::max();
 };
 
-enum class BootstrapOutcome : uint8_t { kCreated, kExists, kExpired };
-
-absl::StatusOr<BootstrapOutcome> BootstrapCluster(Context& context, const BootstrapFlags& flags) {
+absl::StatusOr<int> BootstrapCluster(Context& context, const BootstrapFlags& flags) {
+  const auto done = [&context](bool is_changed, const char* sentence) {
+    return PrintDone(context, LocalEnvelope("sotto.bootstrap/1", {{"changed", is_changed}}),
+                     sentence);
+  };
   SOTTO_ASSIGN_OR_RETURN(const ClusterAccess access, ReadAccess(flags.access));
   if (!access.is_issuer()) {
     return UsageError("`sotto bootstrap` needs the issuer secret",
@@ -40,7 +42,8 @@ absl::StatusOr<BootstrapOutcome> BootstrapCluster(Context& context, const Bootst
     const absl::StatusOr<BootstrapResult> result =
         TryBootstrap(access.tokens.front(), access.issuers);
     if (result.ok() && *result == BootstrapResult::kClusterExists) {
-      return has_requested ? BootstrapOutcome::kCreated : BootstrapOutcome::kExists;
+      return has_requested ? done(true, "Created a new cluster.")
+                           : done(false, "The cluster already exists. Nothing was changed.");
     }
     has_requested = has_requested || result.ok();
     const absl::Status unfinished =
@@ -51,21 +54,12 @@ absl::StatusOr<BootstrapOutcome> BootstrapCluster(Context& context, const Bootst
     SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds pause, retries.Failed(unfinished));
     std::this_thread::sleep_for(pause);
   }
-  return BootstrapOutcome::kExpired;
-}
-
-const char* DescribeBootstrap(BootstrapOutcome outcome) {
-  if (outcome == BootstrapOutcome::kCreated) return "Created a new cluster.";
-  if (outcome == BootstrapOutcome::kExists) {
-    return "The cluster already exists. Nothing was changed.";
-  }
-  return "The time in --not-after has passed. No cluster was created.";
+  return done(false, "The time in --not-after has passed. No cluster was created.");
 }
 
 }  // namespace
 
 void AddBootstrap(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<BootstrapFlags>();
   Verb verb = root.Sub("bootstrap", "Create a cluster from issuers that wait in `sotto run`");
   verb.Details(
@@ -77,12 +71,7 @@ void AddBootstrap(Verb& root) {
               "SECONDS", "Do nothing after this Unix time, so that a replayed job is harmless");
   verb.Example("sotto bootstrap --issuers a,b,c --issuer-secret-file s",
                "Create the cluster of the issuers a, b and c")
-      .Run([&context, flags]() -> absl::StatusOr<int> {
-        SOTTO_ASSIGN_OR_RETURN(const BootstrapOutcome outcome, BootstrapCluster(context, *flags));
-        const bool is_new = outcome == BootstrapOutcome::kCreated;
-        return PrintDone(context, LocalEnvelope("sotto.bootstrap/1", {{"changed", is_new}}),
-                         DescribeBootstrap(outcome));
-      });
+      .RunWith(BootstrapCluster, flags);
 }
 
 }  // namespace sotto::cli
