@@ -383,7 +383,7 @@ class RenderLoop {
   std::string template_warning_;
 };
 
-int RunRender(Context& context, RenderFlags flags) {
+absl::StatusOr<int> RunRender(Context& context, RenderFlags flags) {
   constexpr char kHelp[] = "sotto render --help";
   if (const std::string error = ParseRenderLimits(flags); !error.empty()) {
     return context.FailUsage(error, kHelp);
@@ -398,22 +398,17 @@ int RunRender(Context& context, RenderFlags flags) {
     return context.FailUsage("--to and --template are the same file",
                              "Give the output another name.");
   }
-  const absl::StatusOr<ServiceTemplate> source = LoadTemplate(flags.template_path);
-  if (!source.ok()) return FailRender(context, source.status());
-  const absl::StatusOr<ApiClient> client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+  SOTTO_ASSIGN_OR_RETURN(const ServiceTemplate source, LoadTemplate(flags.template_path));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   if (prints) {
-    const absl::StatusOr<std::string> text = RenderNow(context, *source, flags);
-    if (!text.ok()) return FailRender(context, text.status());
-    context.out() << *text;
+    SOTTO_ASSIGN_OR_RETURN(const std::string text, RenderNow(context, source, flags));
+    context.out() << text;
     return kExitOk;
   }
-  absl::StatusOr<OutputFile> file = OutputFile::Open(flags.to, CommandsOf(flags));
-  if (!file.ok()) return FailRender(context, file.status());
-  if (!flags.once) return RenderLoop(context, flags, *source, *file, *client).Run(*client);
-  const absl::Status status =
-      UpdateOutput(context, flags, *file, RenderNow(context, *source, flags));
-  return status.ok() ? kExitOk : FailRender(context, status);
+  SOTTO_ASSIGN_OR_RETURN(OutputFile file, OutputFile::Open(flags.to, CommandsOf(flags)));
+  if (!flags.once) return RenderLoop(context, flags, source, file, client).Run(client);
+  SOTTO_RETURN_IF_ERROR(UpdateOutput(context, flags, file, RenderNow(context, source, flags)));
+  return kExitOk;
 }
 
 }  // namespace
@@ -446,7 +441,8 @@ void AddRender(Verb& root) {
       .Run([&context, flags] {
         flags->reload.insert(flags->reload.end(), context.command().begin(),
                              context.command().end());
-        return RunRender(context, *flags);
+        const absl::StatusOr<int> exit = RunRender(context, *flags);
+        return exit.ok() ? *exit : FailRender(context, exit.status());
       });
 }
 
