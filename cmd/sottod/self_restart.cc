@@ -117,11 +117,7 @@ void SelfRestart::Prepare(const std::vector<Tag>& tags) {
 }
 
 void SelfRestart::Exec() const {
-  std::vector<std::string> words = arguments_;
-  std::vector<char*> argv;
-  argv.reserve(words.size() + 1);
-  for (std::string& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
+  const std::vector<char*> argv = ExecArray(arguments_);
   std::string handover = absl::StrCat(kHandover, "=", handover_);
   std::vector<char*> variables = {handover.data()};
   for (char** entry = environ; *entry != nullptr; ++entry) variables.push_back(*entry);

@@ -46,14 +46,6 @@ void SetSoftOpenFilesLimit(rlim_t wanted) {
   prlimit(0, RLIMIT_NOFILE, &files, nullptr);
 }
 
-std::vector<char*> ExecArray(const std::vector<std::string>& texts) {
-  std::vector<char*> array;
-  array.reserve(texts.size() + 1);
-  for (const std::string& text : texts) array.push_back(const_cast<char*>(text.c_str()));
-  array.push_back(nullptr);
-  return array;
-}
-
 // The files to try, in order. execvp is no option: it passes a file of unknown format to a shell.
 std::vector<std::string> ProgramCandidates(const SubprocessOptions& options) {
   const std::string& name = options.program.empty() ? options.argv.front() : options.program;
@@ -206,6 +198,14 @@ class ChildSetup {
 };
 
 }  // namespace
+
+std::vector<char*> ExecArray(const std::vector<std::string>& texts) {
+  std::vector<char*> array;
+  array.reserve(texts.size() + 1);
+  for (const std::string& text : texts) array.push_back(const_cast<char*>(text.c_str()));
+  array.push_back(nullptr);
+  return array;
+}
 
 StartedSubprocess StartSubprocess(const SubprocessOptions& options) {
   SOTTO_CHECK(!options.argv.empty());

@@ -113,6 +113,9 @@ size_t RaiseOwnOpenFilesLimit(size_t wanted);
 // Undoes that. Call it before an exec that does not go through StartSubprocess.
 void RestoreOpenFilesLimit();
 
+// The null-terminated array that exec takes. It points into `texts`.
+std::vector<char*> ExecArray(const std::vector<std::string>& texts);
+
 }  // namespace sotto
 
 #endif  // SOTTO_GOSSIP_BASE_SUBPROCESS_H_

@@ -38,6 +38,7 @@
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/subprocess.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
@@ -251,10 +252,7 @@ absl::Status SetUpAndExecute(Context& context, const RunFlags& flags, bool is_lo
                                 ReadPemSource(host.config.tls.ca).value_or(""), access.tokens));
   }
   SOTTO_ASSIGN_OR_RETURN(std::vector<std::string> words, DaemonCommand(host, flags, access));
-  std::vector<char*> argv;
-  argv.reserve(words.size() + 1);
-  for (std::string& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
+  const std::vector<char*> argv = ExecArray(words);
   execv(argv.front(), argv.data());
   return CodedError(absl::StatusCode::kUnavailable, codes::kStartFailed,
                     "cannot execute " + words.front() + ": " + std::strerror(errno));
