@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <fstream>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -19,6 +18,7 @@
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/server/admin/json_parts.h"
 #include "cmd/server/leases/vip_monitor.h"
+#include "cmd/server/services/service_file.h"
 #include "crypto/hkdf.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/clock.h"
@@ -60,11 +60,7 @@ struct LeaseCall {
 
 // Changes at each boot of the host, when the clock of the deadlines starts again.
 uint64_t KernelBootNumber() {
-  static const uint32_t number = [] {
-    std::string id;
-    std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
-    return Crc32(id);
-  }();
+  static const uint32_t number = Crc32(ReadHostBoot().id);
   return number;
 }
 
