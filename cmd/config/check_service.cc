@@ -1,5 +1,4 @@
 // Settings that are valid by themselves, but fail with the rights that the service has.
-#include <grp.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -123,20 +122,17 @@ void CheckSandbox(Unit& unit, const char* key, const char* code, const std::stri
 
 // Only a member of a group can give a file to that group.
 void CheckMembership(Unit& unit, const Config::Admin& admin, std::vector<ConfigFinding>* findings) {
-  std::vector<char> space(size_t{1} << 20);
-  group entry{};
-  group* found = nullptr;
-  getgrnam_r(admin.group.c_str(), &entry, space.data(), space.size(), &found);
-  if (found == nullptr || geteuid() == 0) return;
-  if (getegid() == found->gr_gid || group_member(found->gr_gid) != 0) return;
+  const std::optional<gid_t> id = FindGroupId(admin.group);
+  if (!id || geteuid() == 0) return;
+  if (getegid() == *id || group_member(*id) != 0) return;
   for (const char* setting : {"Group", "SupplementaryGroups"}) {
     for (const std::string& word : unit[setting]) {
-      if (word == admin.group || word == std::to_string(found->gr_gid)) return;
+      if (word == admin.group || word == std::to_string(*id)) return;
     }
   }
   struct stat directory {};
   const bool is_inherited = stat(fs::path(admin.socket).parent_path().c_str(), &directory) == 0 &&
-                            (directory.st_mode & S_ISGID) != 0 && directory.st_gid == found->gr_gid;
+                            (directory.st_mode & S_ISGID) != 0 && directory.st_gid == *id;
   if (is_inherited) return;
   const std::string user = UserName(geteuid());
   findings->push_back(

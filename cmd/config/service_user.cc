@@ -49,6 +49,14 @@ std::string UserName(uid_t user) {
   return account.has_value() ? account->name : std::to_string(user);
 }
 
+std::optional<gid_t> FindGroupId(const std::string& name) {
+  std::vector<char> space(size_t{1} << 20);  // for the names of all members
+  group entry{};
+  group* found = nullptr;
+  getgrnam_r(name.c_str(), &entry, space.data(), space.size(), &found);
+  return found == nullptr ? std::nullopt : std::optional(found->gr_gid);
+}
+
 ServiceUser::ServiceUser(const std::string& state_dir) {
   struct stat folder {};
   if (geteuid() != 0 || stat(state_dir.c_str(), &folder) != 0 || folder.st_uid == 0) return;

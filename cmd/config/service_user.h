@@ -7,6 +7,7 @@
 
 #include <sys/types.h>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,8 @@ namespace sotto {
 
 // Returns the user's name, or the numeric ID if there is no such user.
 std::string UserName(uid_t user);
+// Returns nothing if this host has no such group.
+std::optional<gid_t> FindGroupId(const std::string& name);
 
 class ServiceUser {
  public:

@@ -1,7 +1,6 @@
 #include "cmd/server/admin/admin_socket.h"
 
 #include <fcntl.h>
-#include <grp.h>
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -61,20 +60,9 @@ bool IsRuntimeFolder(std::string_view folder) {
 }
 
 absl::StatusOr<gid_t> FindGroup(const std::string& name) {
-  group entry{};
-  group* found = nullptr;
-  std::vector<char> buffer(1024);
-  int error = 0;
-  while ((error = getgrnam_r(name.c_str(), &entry, buffer.data(), buffer.size(), &found)) ==
-             ERANGE &&
-         buffer.size() < size_t{1} << 20) {
-    buffer.resize(buffer.size() * 2);
-  }
-  if (error != 0 || found == nullptr) {
-    return CodedError(absl::StatusCode::kNotFound, codes::kAdminGroupUnknown,
-                      absl::StrCat("this host has no group named \"", name, "\""));
-  }
-  return entry.gr_gid;
+  if (const std::optional<gid_t> id = FindGroupId(name)) return *id;
+  return CodedError(absl::StatusCode::kNotFound, codes::kAdminGroupUnknown,
+                    absl::StrCat("this host has no group named \"", name, "\""));
 }
 
 std::string NotAMember(const std::string& group) {
