@@ -167,29 +167,25 @@ class Loader {
   }
 
   void ApplyFile(const std::string& path) {
-    if (LooksLikeSecret(path)) {
+    const auto refuse = [this](const std::string& code, const std::string& where,
+                               const std::string& message, const char* fix) {
       is_unread_ = true;
-      result_.findings.push_back({FindingLevel::kError, codes::kFileMissing,
-                                  "the configuration file's path", kSecretInValue, ""});
-      return;
+      result_.findings.push_back({FindingLevel::kError, code, where, message, fix});
+    };
+    if (LooksLikeSecret(path)) {
+      return refuse(codes::kFileMissing, "the configuration file's path", kSecretInValue, "");
     }
     if (IsDenied(path)) {
-      is_unread_ = true;
-      result_.findings.push_back({FindingLevel::kError, codes::kFileUnreadable, path,
-                                  "permission denied for the configuration file",
-                                  "Run the command with sudo, or as the user that runs sottod."});
-      return;
+      return refuse(codes::kFileUnreadable, path, "permission denied for the configuration file",
+                    "Run the command with sudo, or as the user that runs sottod.");
     }
     const absl::StatusOr<std::string> text = ReadPlainFile(path, kConfigBytesMax);
     if (!text.ok()) {
-      is_unread_ = true;
-      result_.findings.push_back({FindingLevel::kError, ErrorCode(text.status()), path,
-                                  std::string(text.status().message()),
-                                  ErrorCode(text.status()) == codes::kFileMissing
-                                      ? "Check the path, or set up this host with `sotto init` or "
-                                        "`sotto join`. With --dir DIR, they write DIR/sottod.toml."
-                                      : ""});
-      return;
+      return refuse(ErrorCode(text.status()), path, std::string(text.status().message()),
+                    ErrorCode(text.status()) == codes::kFileMissing
+                        ? "Check the path, or set up this host with `sotto init` or "
+                          "`sotto join`. With --dir DIR, they write DIR/sottod.toml."
+                        : "");
     }
     result_.files.push_back(path);
     Apply(ReadToml(*text, path));
