@@ -12,7 +12,7 @@
 #include <memory>
 #include <utility>
 
-#include "absl/strings/match.h"
+#include "cmd/config/drop_ins.h"
 #include "cmd/config/replica_settings.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
@@ -137,14 +137,7 @@ absl::StatusOr<std::vector<StateEntry>> ListState(const std::string& state_dir) 
 }
 
 std::vector<std::string> DropInsOf(const HostPlace& place) {
-  const std::string prefix = place.folder + "/conf.d/";
-  std::vector<std::string> paths;
-  for (const std::string& name : ListDirectory(prefix).value_or(std::vector<std::string>())) {
-    if (name.front() != '.' && absl::EndsWithIgnoreCase(name, ".toml")) {
-      paths.push_back(prefix + name);
-    }
-  }
-  return paths;
+  return FindDropIns(place.folder + "/conf.d").files;
 }
 
 absl::Status SystemError(std::string_view code, const std::string& action) {
