@@ -1,6 +1,5 @@
 #include "cmd/demo/demo.h"
 
-#include <fcntl.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -70,15 +69,15 @@ absl::StatusOr<std::string> MakeDemoDirectory(const std::string& parent) {
 }
 
 FolderGuard::FolderGuard(const std::string& folder) : folder_(folder) {
-  int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return;
+  Pipe ends;
+  if (!ends.Open()) return;
   child_ = fork();
   if (child_ == 0) {
     setsid();
     signal(SIGINT, SIG_IGN);
     signal(SIGTERM, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
-    const int wait_on = dup2(ends[0], STDIN_FILENO);
+    const int wait_on = dup2(ends.read.get(), STDIN_FILENO);
     closefrom(3);
     close(STDOUT_FILENO);
     close(STDERR_FILENO);
@@ -97,16 +96,12 @@ FolderGuard::FolderGuard(const std::string& folder) : folder_(folder) {
     }
     _exit(0);
   }
-  close(ends[0]);
-  pipe_ = ends[1];
+  pipe_ = std::move(ends.write);
 }
 
 void FolderGuard::EndChild(char word) {
-  if (pipe_ >= 0) {
-    (void)!write(pipe_, &word, 1);
-    close(pipe_);
-    pipe_ = -1;
-  }
+  if (pipe_.ok()) (void)!write(pipe_.get(), &word, 1);
+  pipe_.Reset();
   if (child_ > 0) WaitForSubprocess(child_);
   child_ = -1;
 }

@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto {
 
@@ -52,7 +53,7 @@ class FolderGuard {
   void EndChild(char word);
 
   std::string folder_;
-  int pipe_ = -1;
+  Descriptor pipe_;
   pid_t child_ = -1;
 };
 

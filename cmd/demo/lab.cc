@@ -102,15 +102,12 @@ const boost::json::value* At(const boost::json::value& value, std::string_view p
 absl::Status WriteNewFile(const std::string& path, std::string_view text, mode_t mode) {
   std::error_code ignored;
   std::filesystem::remove(path, ignored);
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-  const bool written = fd >= 0 &&
-                       write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
-                       fchmod(fd, mode) == 0;
-  const int failure = errno;
-  if (fd >= 0) close(fd);
+  const Descriptor fd(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
+  const bool written = fd.ok() && write(fd.get(), text.data(), text.size()) == std::ssize(text) &&
+                       fchmod(fd.get(), mode) == 0;
   if (written) return absl::OkStatus();
   return CodedError(absl::StatusCode::kInternal, codes::kLabFile,
-                    absl::StrCat("cannot write ", path, ": ", std::strerror(failure)));
+                    absl::StrCat("cannot write ", path, ": ", std::strerror(errno)));
 }
 
 absl::StatusOr<std::unique_ptr<Lab>> Lab::Create(const LabOptions& options) {
