@@ -69,8 +69,7 @@ void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query, bool program
       std::chrono::nanoseconds(query.deadline.nanos())};
   const auto answer = [node = &agent.node(), id = query.id](const std::string& payload) {
     // An error is harmless: the query may have expired while the handler ran.
-    const absl::Status ignored = node->Answer(id, payload);
-    static_cast<void>(ignored);
+    node->Answer(id, payload).IgnoreError();
   };
   // Without a handler, send an empty answer so that the querying node does not wait.
   const HandlerMessage message{query.from, query.name, query.payload, 0, false};

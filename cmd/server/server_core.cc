@@ -322,10 +322,8 @@ void ServerCore::Tick() {
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   agent_->admin().ReportFindings(ListFindings(snapshot, notes));
   const std::string health(OverallHealth(notes));
-  size_t alive = 0;
-  for (const MemberInfo& member : snapshot.view->members) {
-    alive += member.state == MemberState::kAlive ? 1 : 0;
-  }
+  const auto alive =
+      std::ranges::count(snapshot.view->members, MemberState::kAlive, &MemberInfo::state);
   const std::string summary =
       absl::StrCat(alive, " alive, key ", ToString(snapshot.view->sealing_key), ", ", health);
   if (std::exchange(summary_, summary) != summary) process_.OnSummaryChanged(summary);

@@ -25,6 +25,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/retry.h"
+#include "gossip/base/status_macros.h"
 #include "store/files/typed_path.h"
 
 extern char** environ;
@@ -108,13 +109,11 @@ class Reloader {
   }
 
   absl::StatusOr<std::string> Apply() {
-    const auto settings = LoadWebSettings(path_, Environment());
-    if (!settings.ok()) return settings.status();
-    const auto needs_restart = server_->Reload(*settings);
-    if (!needs_restart.ok()) return needs_restart.status();
-    if (needs_restart->empty()) return Reloaded(*settings);
-    return absl::StrCat(Reloaded(*settings), "warning: restart sotto-web to apply the change to ",
-                        absl::StrJoin(*needs_restart, " and "), "\n");
+    SOTTO_ASSIGN_OR_RETURN(const WebSettings settings, LoadWebSettings(path_, Environment()));
+    SOTTO_ASSIGN_OR_RETURN(const auto needs_restart, server_->Reload(settings));
+    if (needs_restart.empty()) return Reloaded(settings);
+    return absl::StrCat(Reloaded(settings), "warning: restart sotto-web to apply the change to ",
+                        absl::StrJoin(needs_restart, " and "), "\n");
   }
 
   const std::string path_;

@@ -97,10 +97,7 @@ HttpResponse MonitorHandler::Refusal(int http_status, std::string_view code,
 // Prometheus treats as a counter reset.
 void MonitorHandler::KeepCounts(std::vector<HandlerStats>* handlers) {
   for (const HandlerStats& before : last_handlers_) {
-    if (std::any_of(handlers->begin(), handlers->end(),
-                    [&](const HandlerStats& now) { return now.worker == before.worker; })) {
-      continue;
-    }
+    if (std::ranges::count(*handlers, before.worker, &HandlerStats::worker) > 0) continue;
     removed_handlers_.runs += before.runs;
     removed_handlers_.failed += before.failed;
     removed_handlers_.dropped += before.dropped;
