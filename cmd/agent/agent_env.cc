@@ -15,6 +15,12 @@ std::string OwnNameIn(const NodeView& view) {
   return self == view.members.end() ? "" : self->name;
 }
 
+bool IsAlone(const NodeView& view) {
+  return std::ranges::none_of(view.members, [](const MemberInfo& member) {
+    return !member.is_self && IsLiving(member.state);
+  });
+}
+
 QueryParams AgentQuery(std::string_view topic, std::string_view body) {
   QueryParams ask;
   ask.name = std::string(kAgentQueryName);

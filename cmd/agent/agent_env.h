@@ -25,6 +25,8 @@ namespace sotto {
 
 // Empty if the view does not list this node.
 std::string OwnNameIn(const NodeView& view);
+// Whether no other member is alive or suspect.
+bool IsAlone(const NodeView& view);
 // A query for the handlers of `topic` (agent_queries.h).
 QueryParams AgentQuery(std::string_view topic, std::string_view body);
 

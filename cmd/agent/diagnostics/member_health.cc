@@ -11,6 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/agent_env.h"
 #include "cmd/agent/findings/certificates.h"
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/findings/database.h"
@@ -108,12 +109,6 @@ void AddClockSkew(const NodeView& view, Notes& notes) {
 std::string AdvertisedOf(const NodeView& view) {
   return absl::StrJoin(view.advertised, ", ", [](std::string* out, const Endpoint& endpoint) {
     out->append(ToString(endpoint));
-  });
-}
-
-bool IsAlone(const NodeView& view) {
-  return std::none_of(view.members.begin(), view.members.end(), [](const MemberInfo& member) {
-    return !member.is_self && IsLiving(member.state);
   });
 }
 

@@ -81,9 +81,7 @@ bool MemberRuleOption::Step() {
   is_pending_ =
       issuer.ok() && !is_decided_ && !value_.empty() && HasChanged(env_.Trust()->record());
   if (!issuer.ok()) return false;
-  const bool is_alone = std::ranges::none_of(env_.View()->members, [](const MemberInfo& member) {
-    return !member.is_self && IsLiving(member.state);
-  });
+  const bool is_alone = IsAlone(*env_.View());
   if (is_alone && knew_hosts_ && env_.Now() - started_ < kNewerRecordWait) return true;
   absl::Status status = is_decided_ ? absl::OkStatus() : Apply();
   is_decided_ = status.ok();

@@ -7,6 +7,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/agent_env.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -47,10 +48,7 @@ SqlTime In(milliseconds time) { return std::chrono::steady_clock::now() + time; 
 
 // Others may be there that this node does not see.
 bool IsUrgent(const NodeView& view) {
-  const bool has_company = std::any_of(
-      view.members.begin(), view.members.end(),
-      [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
-  return !has_company || view.standing.isolated || view.standing.minority;
+  return IsAlone(view) || view.standing.isolated || view.standing.minority;
 }
 
 // Who has left, or is silent because another runs under its name, does not want to be found.

@@ -460,8 +460,7 @@ std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& vie
 
 bool KnownHosts::NoteFirstPeer(const NodeView& view) {
   if (has_peer_) return false;
-  has_peer_ = std::ranges::any_of(
-      view.members, [](const MemberInfo& one) { return !one.is_self && IsLiving(one.state); });
+  has_peer_ = !IsAlone(view);
   return has_peer_;
 }
 

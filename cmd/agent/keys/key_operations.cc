@@ -587,10 +587,7 @@ absl::StatusOr<std::vector<KeyEvent>> KeyOperations::KeyHistory(uint64_t limit) 
 // held here.
 absl::Status KeyOperations::CheckNotSplit() const {
   const std::shared_ptr<const NodeView> view = parts_.env.View();
-  const bool has_company = std::any_of(
-      view->members.begin(), view->members.end(),
-      [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
-  if (has_company) return absl::OkStatus();
+  if (!IsAlone(*view)) return absl::OkStatus();
   const std::vector<Refusal> refusals = parts_.env.Refusals();
   const auto last = std::find_if(refusals.rbegin(), refusals.rend(), [&](const Refusal& refusal) {
     return DiffersFromPeerKey(*view, refusal) &&

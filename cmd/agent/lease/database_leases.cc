@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/agent/agent_env.h"
 #include "cmd/agent/hosts/roster.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/mutex.h"
@@ -164,8 +165,7 @@ class DatabaseLeases final : public LeaseEngine {
     SOTTO_ASSIGN_OR_RETURN(reply.snapshot, rows_->Read(read));
     const std::shared_ptr<const NodeView> view = host_.view();
     reply.snapshot.may_have_voters = !LiveMembersWithoutSetting(*view).empty();
-    reply.snapshot.has_peers = std::ranges::any_of(
-        view->members, [](const auto& one) { return IsLiving(one.state) && !one.is_self; });
+    reply.snapshot.has_peers = !IsAlone(*view);
     if (!read.checks_members) return absl::OkStatus();
     SOTTO_ASSIGN_OR_RETURN(const std::set<std::string> members, rows_->ReadMembers());
     reply.snapshot.awaited = AwaitedByLockGate(*view, *roster_, members);
