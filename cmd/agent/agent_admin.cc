@@ -275,11 +275,8 @@ absl::StatusOr<EvictOutcome> AgentAdmin::Evict(const EvictOrder& order) {
 
 absl::StatusOr<ReachReport> AgentAdmin::Reach(std::chrono::milliseconds timeout) {
   Node& node = *parts_.node;
-  std::vector<std::string> living;
-  const std::shared_ptr<const NodeView> view = node.View();
-  for (const MemberInfo& member : view->members) {
-    if (IsLiving(member.state)) living.push_back(member.name);
-  }
+  std::vector<std::string> living =
+      NamesOfLive(*node.View(), [](const MemberInfo&) { return true; });
   QueryParams params;
   params.name = "_sotto/reach";
   params.timeout = timeout;

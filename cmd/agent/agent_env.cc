@@ -21,6 +21,15 @@ bool IsAlone(const NodeView& view) {
   });
 }
 
+std::vector<std::string> NamesOfLive(const NodeView& view,
+                                     const std::function<bool(const MemberInfo&)>& matches) {
+  std::vector<std::string> names;
+  for (const MemberInfo& member : view.members) {
+    if (IsLiving(member.state) && matches(member)) names.push_back(member.name);
+  }
+  return names;
+}
+
 QueryParams AgentQuery(std::string_view topic, std::string_view body) {
   QueryParams ask;
   ask.name = std::string(kAgentQueryName);

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <stop_token>
@@ -27,6 +28,9 @@ namespace sotto {
 std::string OwnNameIn(const NodeView& view);
 // Whether no other member is alive or suspect.
 bool IsAlone(const NodeView& view);
+// The sorted names of the alive and suspect members that match. This node can be among them.
+std::vector<std::string> NamesOfLive(const NodeView& view,
+                                     const std::function<bool(const MemberInfo&)>& matches);
 // A query for the handlers of `topic` (agent_queries.h).
 QueryParams AgentQuery(std::string_view topic, std::string_view body);
 

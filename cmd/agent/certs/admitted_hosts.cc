@@ -117,13 +117,9 @@ std::vector<Roster::Newcomer> AdmittedHosts::List() const {
 
 std::vector<std::string> AdmittedHosts::OtherLiveIssuers() const {
   const std::vector<IssuerEntry> issuers = PossibleIssuers(env_.Trust()->record());
-  const std::shared_ptr<const NodeView> view = env_.View();
-  std::vector<std::string> names;
-  for (const MemberInfo& member : view->members) {
-    const bool is_issuer = std::ranges::count(issuers, member.name, &IssuerEntry::name) > 0;
-    if (is_issuer && !member.is_self && IsLiving(member.state)) names.push_back(member.name);
-  }
-  return names;
+  return NamesOfLive(*env_.View(), [&](const MemberInfo& member) {
+    return !member.is_self && std::ranges::count(issuers, member.name, &IssuerEntry::name) > 0;
+  });
 }
 
 bool AdmittedHosts::Step() {

@@ -136,10 +136,9 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyReconciler& keys,
   std::merge(spread.pending.begin(), spread.pending.end(), spread.unwritable.begin(),
              spread.unwritable.end(), std::back_inserter(outcome.unheard));
   const std::shared_ptr<const NodeView> view = env.View();
-  for (const MemberInfo& member : view->members) {
-    const bool is_live = IsLiving(member.state) && member.name != order.name;
-    if (is_live && RunsEarlierRelease(member)) outcome.earlier_release.push_back(member.name);
-  }
+  outcome.earlier_release = NamesOfLive(*view, [&](const MemberInfo& member) {
+    return member.name != order.name && RunsEarlierRelease(member);
+  });
   outcome.down = keys.DownHosts(*view);
   const TrustStoreRef trust = env.Trust();
   const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);

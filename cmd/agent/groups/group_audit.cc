@@ -48,12 +48,9 @@ GroupAudit::Names UnmarkedMembers(const AgentEnv& env, int64_t unix_s) {
 }
 
 GroupAudit::Names MembersWithoutRule(const NodeView& view) {
-  GroupAudit::Names names;
-  for (const MemberInfo& member : view.members) {
-    if (IsLiving(member.state) && member.owner && view.rules.IsPending(member.owner->group))
-      names.push_back(member.name);
-  }
-  return names;
+  return NamesOfLive(view, [&](const MemberInfo& member) {
+    return member.owner && view.rules.IsPending(member.owner->group);
+  });
 }
 
 }  // namespace

@@ -69,12 +69,9 @@ absl::StatusOr<GroupEntry> PlanRuleChange(const ClusterRecord& record, GroupEntr
 }
 
 GroupKeeper::Names MembersNotEnforcing(const NodeView& view) {
-  GroupKeeper::Names names;
-  for (const MemberInfo& member : view.members) {
-    const bool enforces = (member.claims->capabilities & kCapabilityGroupRules) != 0;
-    if (IsLiving(member.state) && !member.is_self && !enforces) names.push_back(member.name);
-  }
-  return names;
+  return NamesOfLive(view, [](const MemberInfo& member) {
+    return !member.is_self && (member.claims->capabilities & kCapabilityGroupRules) == 0;
+  });
 }
 
 }  // namespace

@@ -30,11 +30,7 @@ bool HasDatabaseLocks(const MemberInfo& member) {
 }
 
 std::vector<std::string> LiveMembersWithoutSetting(const NodeView& view) {
-  std::vector<std::string> names;
-  for (const MemberInfo& member : view.members) {
-    if (IsLiving(member.state) && !HasDatabaseLocks(member)) names.push_back(member.name);
-  }
-  return names;
+  return NamesOfLive(view, [](const MemberInfo& member) { return !HasDatabaseLocks(member); });
 }
 
 // The members that might vote, or take their locks from another database. `rows` has the names of

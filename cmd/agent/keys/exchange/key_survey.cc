@@ -223,14 +223,10 @@ KeyAnswers KeySurvey::Answers() const {
 }
 
 std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
-  std::vector<std::string> living;
   const std::shared_ptr<const NodeView> view = parts_.env.View();
   const std::set<std::string> gone = parts_.roster.Gone();
-  living.reserve(view->members.size());
-  for (const MemberInfo& member : view->members) {
-    if (!IsLiving(member.state) || gone.contains(member.name)) continue;
-    living.push_back(member.name);
-  }
+  const std::vector<std::string> living =
+      NamesOfLive(*view, [&](const MemberInfo& member) { return !gone.contains(member.name); });
   return WithAnswers(living, rows, Answers(), parts_.settings.node,
                      parts_.keyring.NewestInstalled());
 }
