@@ -14,13 +14,13 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "cmd/config/schema.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/said.h"
+#include "store/files/file_judge.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -57,12 +57,6 @@ constexpr std::string_view kWords[] = {
     "query",
 };
 
-bool IsTrusted(uid_t owner, std::optional<uid_t> also_owner) {
-  return owner == 0 || owner == geteuid() || owner == also_owner;
-}
-
-std::string Mode(mode_t mode) { return absl::StrFormat("%04o", mode & 07777); }
-
 absl::Status CheckProgramFolder(const std::string& folder, std::optional<uid_t> also_owner) {
   struct stat info {};
   if (stat(folder.c_str(), &info) != 0) {
@@ -70,12 +64,13 @@ absl::Status CheckProgramFolder(const std::string& folder, std::optional<uid_t> 
                       absl::StrCat(folder, ": cannot be accessed: ", std::strerror(errno)));
   }
   const bool others_write = (info.st_mode & 022) != 0 && (info.st_mode & S_ISVTX) == 0;
-  if (IsTrusted(info.st_uid, also_owner) && !others_write) return absl::OkStatus();
+  if (IsTrustedOwner(info.st_uid, {.also_owner = also_owner}) && !others_write)
+    return absl::OkStatus();
   return CodedError(
       absl::StatusCode::kFailedPrecondition, codes::kFolderWritable,
       absl::StrCat(folder,
                    ": other users could replace the handler program in this directory (owner uid ",
-                   info.st_uid, ", mode ", Mode(info.st_mode), ")"));
+                   info.st_uid, ", mode ", ModeText(info.st_mode), ")"));
 }
 
 }  // namespace
@@ -139,7 +134,7 @@ absl::StatusOr<std::string> ResolveProgram(const std::string& path,
     return CodedError(absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
                       absl::StrCat(path, ": the program is not a regular file"));
   }
-  if (!IsTrusted(info.st_uid, also_owner)) {
+  if (!IsTrustedOwner(info.st_uid, {.also_owner = also_owner})) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFileWrongOwner,
                       absl::StrCat(path, ": the program is owned by uid ", info.st_uid,
                                    ", but must be owned by uid ", geteuid(), " or root"));
@@ -147,12 +142,12 @@ absl::StatusOr<std::string> ResolveProgram(const std::string& path,
   if ((info.st_mode & 022) != 0) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFileWritable,
                       absl::StrCat(path, ": the program is writable by other users (",
-                                   Mode(info.st_mode), "); run chmod go-w ", path));
+                                   ModeText(info.st_mode), "); run chmod go-w ", path));
   }
   if (access(real.get(), X_OK) != 0) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kHandlerNotExecutable,
                       absl::StrCat(path, ": this user may not execute the program (",
-                                   Mode(info.st_mode), "); run chmod +x ", path));
+                                   ModeText(info.st_mode), "); run chmod +x ", path));
   }
   SOTTO_RETURN_IF_ERROR(CheckProgramFolder(FolderOf(real.get()), also_owner));
   if (path != real.get()) SOTTO_RETURN_IF_ERROR(CheckProgramFolder(FolderOf(path), also_owner));
