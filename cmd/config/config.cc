@@ -843,17 +843,11 @@ std::vector<ConfigChange> ConfigDiff(const ConfigResult& before, const ConfigRes
   return changes;
 }
 
-std::string DefaultSocketPath(const Environment& process_env) {
-  if (geteuid() == 0 || access("/run/sotto", W_OK) == 0) return "/run/sotto/admin.sock";
-  const std::string runtime = Variable(process_env, "XDG_RUNTIME_DIR");
-  if (runtime.starts_with('/')) return absl::StrCat(runtime, "/sotto/admin.sock");
-  return absl::StrCat("/tmp/sotto-", geteuid(), "/admin.sock");
-}
-
 std::string DefaultSocketPath() {
-  Environment env;
-  if (const char* runtime = std::getenv("XDG_RUNTIME_DIR")) env["XDG_RUNTIME_DIR"] = runtime;
-  return DefaultSocketPath(env);
+  if (geteuid() == 0 || access("/run/sotto", W_OK) == 0) return "/run/sotto/admin.sock";
+  const char* const runtime = std::getenv("XDG_RUNTIME_DIR");
+  if (runtime != nullptr && runtime[0] == '/') return absl::StrCat(runtime, "/sotto/admin.sock");
+  return absl::StrCat("/tmp/sotto-", geteuid(), "/admin.sock");
 }
 
 absl::Status CheckSocketPath(std::string_view path) {

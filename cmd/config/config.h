@@ -168,7 +168,6 @@ std::vector<ConfigChange> ConfigDiff(const ConfigResult& before, const ConfigRes
 
 // "/run/sotto/admin.sock" for root or where /run/sotto is writable, else below XDG_RUNTIME_DIR (or
 // /tmp/sotto-<uid> where there is none).
-std::string DefaultSocketPath(const Environment& process_env);
 std::string DefaultSocketPath();
 // FAILED_PRECONDITION SOCKET_PATH_TOO_LONG.
 absl::Status CheckSocketPath(std::string_view path);

@@ -624,7 +624,7 @@ TEST(DefaultSocketPath, IsShortAndOfThisUser) {
   SOTTO_EXPECT_OK(CheckSocketPath(std::string(107, 's')));
   EXPECT_THAT(CheckSocketPath(std::string(108, 's')), HasCode("SOCKET_PATH_TOO_LONG"));
   if (geteuid() == 0) {
-    EXPECT_EQ(DefaultSocketPath(Environment{}), "/run/sotto/admin.sock");
+    EXPECT_EQ(DefaultSocketPath(), "/run/sotto/admin.sock");
   }
 }
 
