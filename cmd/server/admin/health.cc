@@ -23,13 +23,6 @@ namespace {
 
 using Notes = std::vector<HealthNote>;
 
-const HostView::Address* FindAddress(const std::vector<HostView::Address>& addresses,
-                                     const Endpoint& wanted) {
-  const auto found = std::find_if(addresses.begin(), addresses.end(),
-                                  [&](const auto& address) { return address.ip.ip == wanted.ip; });
-  return found == addresses.end() ? nullptr : &*found;
-}
-
 void AddHandlers(const DaemonSnapshot& s, Notes& notes) {
   for (const HandlerStats& handler : s.handlers) {
     if (!handler.last_error.empty()) {
@@ -103,10 +96,11 @@ std::vector<HealthNote> FindHealthNotes(const DaemonSnapshot& snapshot) {
 std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertised,
                                           const std::vector<HostView::Address>& at_start,
                                           const std::vector<HostView::Address>& now) {
+  const HostView before{at_start}, after{now};
   Notes notes;
   for (const Endpoint& endpoint : advertised) {
-    const HostView::Address* had = FindAddress(at_start, endpoint);
-    if (had == nullptr || FindAddress(now, endpoint) != nullptr) continue;
+    const HostView::Address* had = FindLocal(before, endpoint);
+    if (had == nullptr || FindLocal(after, endpoint) != nullptr) continue;
     std::vector<std::string> others;
     for (const HostView::Address& address : now) {
       if (address.interface != had->interface || IsV4(address.ip) != IsV4(endpoint)) continue;
