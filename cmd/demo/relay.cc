@@ -237,15 +237,6 @@ void RelayNetwork::SetFaults(int from, int to, const RelayFaults& faults) {
   impl_->OnLoop([&] { impl_->state.faults()[{from, to}] = faults; });
 }
 
-void RelayNetwork::SetAllFaults(const RelayFaults& faults) {
-  impl_->OnLoop([&] {
-    const int count = static_cast<int>(impl_->state.nodes().size());
-    for (int from = 0; from < count; from++) {
-      for (int to = 0; to < count; to++) impl_->state.faults()[{from, to}] = faults;
-    }
-  });
-}
-
 void RelayNetwork::Partition(const std::vector<std::vector<int>>& groups, RelayStreams streams) {
   impl_->OnLoop([&] {
     impl_->state.streams_on_cut = streams;

@@ -74,8 +74,6 @@ class RelayNetwork {
   absl::StatusOr<std::string> AddNode(std::string_view advertised, std::string_view listening);
 
   void SetFaults(int from, int to, const RelayFaults& faults);
-  // For every pair of nodes.
-  void SetAllFaults(const RelayFaults& faults);
   // Cuts both directions between nodes of different groups, and heals the pairs within a group. A
   // node in no group is left as it is.
   void Partition(const std::vector<std::vector<int>>& groups,

@@ -113,7 +113,9 @@ TEST_F(Partition, LossDelayDuplicatesReorderAndBitFlipsKillNobody) {
     faults.corrupt_percent = 5;
     faults.delay_min = Millis(1);
     faults.delay_max = Millis(20);
-    lab_->relay()->SetAllFaults(faults);
+    for (const int from : All()) {
+      for (const int to : All()) lab_->relay()->SetFaults(from, to, faults);
+    }
     EXPECT_TRUE(Holds(Seconds(12), [&] { return Said("died", since).empty(); }))
         << testing::PrintToString(Said("died", since));
     lab_->relay()->Heal();
