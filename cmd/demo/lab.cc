@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/json/object.hpp>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -72,32 +71,12 @@ std::string TagsText(const LabNodeSpec& spec) {
   return "tags = " + ToToml(Value(tags)) + "\n";
 }
 
-// The value at `path` in the node's status. Null if there is none.
-boost::json::value StatusValue(const Lab& lab, int node, std::string_view path) {
-  const auto answer = lab.Get(node, "/v1/status");
-  const boost::json::value* at = answer.ok() ? At(*answer, "data." + std::string(path)) : nullptr;
-  return at == nullptr ? boost::json::value() : *at;
-}
-
 std::string TextOfFile(const std::string& path) {
   std::ifstream file(path);
   return std::string(std::istreambuf_iterator<char>(file), {});
 }
 
 }  // namespace
-
-const boost::json::value* At(const boost::json::value& value, std::string_view path) {
-  const boost::json::value* at = &value;
-  while (at != nullptr && !path.empty()) {
-    const size_t dot = path.find('.');
-    const boost::json::object* object = at->if_object();
-    if (object == nullptr) return nullptr;
-    const std::string_view word = path.substr(0, dot);
-    at = object->if_contains(boost::json::string_view(word.data(), word.size()));
-    path = dot == std::string_view::npos ? std::string_view() : path.substr(dot + 1);
-  }
-  return at;
-}
 
 absl::Status WriteNewFile(const std::string& path, std::string_view text, mode_t mode) {
   std::error_code ignored;
@@ -355,17 +334,6 @@ std::map<std::string, std::string> Lab::StatesAt(int node) const {
   if (!answer.ok()) return out;
   for (const api::Member& member : answer->data) out.emplace(member.name, member.state);
   return out;
-}
-
-int64_t Lab::StatusNumber(int node, std::string_view path) const {
-  boost::system::error_code error;
-  const int64_t number = StatusValue(*this, node, path).to_number<int64_t>(error);
-  return error ? 0 : number;
-}
-
-std::string Lab::StatusText(int node, std::string_view path) const {
-  const boost::json::value value = StatusValue(*this, node, path);
-  return value.is_string() ? value.get_string().c_str() : "";
 }
 
 std::string Lab::LogOf(int node) const { return TextOfFile(File(node, "log")); }

@@ -139,7 +139,7 @@ class KeyHolder : public DaemonTest {
   // The sum of one drop counter over the three.
   int64_t Dropped(const std::string& reason) const {
     int64_t sum = 0;
-    for (const int node : {0, 1, 2}) sum += lab_->StatusNumber(node, "frames.dropped." + reason);
+    for (const int node : {0, 1, 2}) sum += StatusNumber(node, "frames.dropped." + reason);
     return sum;
   }
 
@@ -147,12 +147,12 @@ class KeyHolder : public DaemonTest {
   void ExpectUnmoved() {
     std::array<int64_t, 3> received{};
     for (const size_t node : {0u, 1u, 2u}) {
-      received[node] = lab_->StatusNumber(static_cast<int>(node), "frames.received");
+      received[node] = StatusNumber(static_cast<int>(node), "frames.received");
     }
     EXPECT_TRUE(Holds(Seconds(4), [&] { return Tables() == before_; }))
         << testing::PrintToString(Tables()) << " was " << testing::PrintToString(before_);
     for (const size_t node : {0u, 1u, 2u}) {
-      EXPECT_GT(lab_->StatusNumber(static_cast<int>(node), "frames.received"), received[node] + 4)
+      EXPECT_GT(StatusNumber(static_cast<int>(node), "frames.received"), received[node] + 4)
           << "n" << node + 1 << " is muted";
     }
   }
@@ -429,16 +429,15 @@ TEST_F(KeyHolder, RecordingsOfAFormerLifeAreWorthless) {
   ASSERT_TRUE(lab_->Start(1).ok());
   ASSERT_TRUE(Eventually(
       [&] {
-        return lab_->StatusNumber(1, "incarnation.boot_number") >= 2 &&
-               lab_->AllAgree(All(), All());
+        return StatusNumber(1, "incarnation.boot_number") >= 2 && lab_->AllAgree(All(), All());
       },
       Seconds(15)))
       << Views();
   before_ = Tables();
-  const int64_t tags = lab_->StatusNumber(1, "frames.dropped.bad_tag");
+  const int64_t tags = StatusNumber(1, "frames.dropped.bad_tag");
   for (const RelayRecord& record : datagrams) lab_->relay()->Inject(record.from, 1, record.bytes);
-  EXPECT_TRUE(Eventually([&] { return lab_->StatusNumber(1, "frames.dropped.bad_tag") > tags; },
-                         Seconds(5)));
+  EXPECT_TRUE(
+      Eventually([&] { return StatusNumber(1, "frames.dropped.bad_tag") > tags; }, Seconds(5)));
   EXPECT_TRUE(Holds(Seconds(3), [&] { return Tables() == before_; })) << Views();
 }
 

@@ -28,6 +28,7 @@
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/in_child.h"
+#include "tests/support/json_path.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/wait.h"
@@ -199,7 +200,7 @@ TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
 
   const std::string first_key = Key();
   ASSERT_EQ(Sotto({"keys", "rotate"}), 0) << output_;
-  EXPECT_TRUE(Eventually([&] { return Key() == lab_->StatusText(0, "key.id"); }, Seconds(60)));
+  EXPECT_TRUE(Eventually([&] { return Key() == StatusText(0, "key.id"); }, Seconds(60)));
   EXPECT_NE(Key(), first_key);
 
   // A CA rotation makes every member renew its certificate.
@@ -212,7 +213,7 @@ TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
     SOTTO_ASSERT_OK(Restart(given));
     ASSERT_TRUE(BecomesMember()) << Views();
     EXPECT_EQ(Certificate(), renewed);
-    EXPECT_EQ(Key(), lab_->StatusText(0, "key.id"));
+    EXPECT_EQ(Key(), StatusText(0, "key.id"));
     EXPECT_FALSE(agent_->is_evicted());
   }
 
@@ -243,7 +244,7 @@ TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
   const absl::StatusOr<KeyId> second_key = agent_->RotateKey(Seconds(60));
   SOTTO_ASSERT_OK(second_key);
   EXPECT_NE(Key(), first_key);
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(lab_->StatusText(i, "key.id"), ToString(*second_key));
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(StatusText(i, "key.id"), ToString(*second_key));
 
   CostGuard guard{.strict = true};
   EXPECT_THAT(agent_->Evict(lab_->name(0), Seconds(60), guard), HasCode("CONFIRMATION_NEEDED"));
@@ -275,7 +276,7 @@ TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
   EXPECT_EQ(outcome->refused_by.size(), 3u);
   EXPECT_EQ(outcome->warnings.size(), 1u);
   EXPECT_NE(Key(), ToString(*second_key));
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(lab_->StatusText(i, "key.id"), Key());
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(StatusText(i, "key.id"), Key());
   EXPECT_TRUE(Eventually([&] { return (*other)->is_evicted(); }, Seconds(60)));
 }
 

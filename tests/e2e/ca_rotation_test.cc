@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/json_path.h"
 #include "tests/support/wait.h"
 
 namespace sotto {
@@ -152,16 +153,16 @@ TEST_F(CaRotation, WaitsForAnAbsentIssuerThatHasANewCertificateButTheOldKey) {
 
 TEST_F(CaRotation, AfterATheftAnyMemberStartsOver) {
   const std::vector<std::string> old = Cas(1);
-  const std::string key = lab_->StatusText(1, "key.id");
+  const std::string key = StatusText(1, "key.id");
   ASSERT_EQ(Sotto(1, {"ca", "rotate", "--compromised"}), 0) << said_;
   lab_->Kill(1);
   Start(1);
   EXPECT_TRUE(HaveOnlyOneNewCa({1}, old));
-  EXPECT_NE(lab_->StatusText(1, "key.id"), key);
+  EXPECT_NE(StatusText(1, "key.id"), key);
   EXPECT_TRUE(lab_->WaitAgree({0, 2}, {0, 2}, Seconds(30))) << Views();
   EXPECT_TRUE(lab_->AllAgree({1}, {1})) << Views();
   EXPECT_EQ(Cas(0), old);
-  EXPECT_EQ(lab_->StatusText(0, "key.id"), key);
+  EXPECT_EQ(StatusText(0, "key.id"), key);
   EXPECT_THAT(StatusOf(1), HasSubstr("CA_REJOIN_PENDING"));
   EXPECT_EQ(Sotto(1, {"invite", lab_->name(2)}), 0) << said_;
   for (const int gone : {0, 2}) EXPECT_EQ(Sotto(1, {"forget", lab_->name(gone)}), 0) << said_;

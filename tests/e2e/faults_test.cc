@@ -197,7 +197,7 @@ TEST_F(Faults, RefusedDatagramsKillNobody) {
     Within({VictimSaysSendsRefused()});
     Until(Seconds(60));
     ExpectTaken({kVictim});
-    EXPECT_GT(lab_->StatusNumber(kVictim, "frames.send_errors"), 10) << "sends must have failed";
+    EXPECT_GT(StatusNumber(kVictim, "frames.send_errors"), 10) << "sends must have failed";
     EXPECT_EQ(Died(), Names());
     EXPECT_TRUE(lab_->AllAgree(All(), All())) << "streams keep it alive" << Views();
     CountSuspicions();

@@ -24,6 +24,7 @@
 #include "gossip/base/subprocess.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/host_network.h"
+#include "tests/support/json_path.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/wait.h"

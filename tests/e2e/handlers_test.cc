@@ -51,7 +51,7 @@ TEST_F(Handlers, RunOnChangesOfMembers) {
   lab_->Kill(2);
   EXPECT_TRUE(WaitForText(out, "n1 member_died n3 {")) << ReadFile(out);
   EXPECT_NE(ReadFile(out).find("\"state\":\"dead\""), std::string::npos);
-  EXPECT_EQ(lab_->StatusNumber(0, "members.dead"), 1);
+  EXPECT_EQ(StatusNumber(0, "members.dead"), 1);
 }
 
 TEST_F(Handlers, RunOncePerUserEventAcrossRestarts) {

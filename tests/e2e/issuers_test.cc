@@ -13,6 +13,7 @@
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/find_program.h"
+#include "tests/support/json_path.h"
 #include "tests/support/read_file.h"
 #include "tests/support/wait.h"
 
@@ -159,9 +160,7 @@ class IssuersWithClock : public Issuers {
     for (const int node : All()) Start(node);
   }
   std::string Renewed(int node) const { return lab_->File(node, "state/renewed.pem"); }
-  int64_t DaysLeft(int node) const {
-    return lab_->StatusNumber(node, "certificate.valid_s") / 86'400;
-  }
+  int64_t DaysLeft(int node) const { return StatusNumber(node, "certificate.valid_s") / 86'400; }
 };
 
 TEST_F(IssuersWithClock, ARenewalUnderAWrongClockDoesNoHarmAndToolsSeeIt) {

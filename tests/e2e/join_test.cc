@@ -14,7 +14,7 @@ class Join : public DaemonTest {
  protected:
   // SIGKILL of `victim` is known to the others; its restart is accepted by all at once.
   void KillAndRestart(int victim) {
-    const int64_t boot = lab_->StatusNumber(victim, "incarnation.boot_number");
+    const int64_t boot = StatusNumber(victim, "incarnation.boot_number");
     ASSERT_GT(boot, 0);
     const auto before = NextEvents();
     lab_->Kill(victim);
@@ -24,7 +24,7 @@ class Join : public DaemonTest {
     const auto since = NextEvents();
     ASSERT_TRUE(lab_->Start(victim).ok());
     ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(5))) << Views();
-    EXPECT_GT(lab_->StatusNumber(victim, "incarnation.boot_number"), boot);
+    EXPECT_GT(StatusNumber(victim, "incarnation.boot_number"), boot);
     auto since_others = since;
     since_others[static_cast<size_t>(victim)] = 0;
     ExpectCalm(Seconds(1.5), since_others);
@@ -68,13 +68,12 @@ TEST_F(Join, ARestartBeforeAnybodyNoticedIsAccepted) {
   MakeLab();
   StartNodes(3);
   const auto since = NextEvents();
-  const int64_t boot = lab_->StatusNumber(1, "incarnation.boot_number");
+  const int64_t boot = StatusNumber(1, "incarnation.boot_number");
   lab_->Kill(1);
   ASSERT_TRUE(lab_->Start(1).ok());
   ASSERT_TRUE(Eventually(
       [&] {
-        return lab_->StatusNumber(1, "incarnation.boot_number") > boot &&
-               lab_->AllAgree(All(), All());
+        return StatusNumber(1, "incarnation.boot_number") > boot && lab_->AllAgree(All(), All());
       },
       Seconds(8)))
       << Views();
@@ -99,7 +98,7 @@ TEST_P(JoinWithKeyBytes, SealsWithTheCipherOfItsLength) {
   ASSERT_TRUE(status.ok()) << status.status();
   EXPECT_EQ(status->at("data").at("key").at("algorithm").as_string(),
             absl::StrCat("AES-", GetParam() * 8, "-GCM"));
-  EXPECT_TRUE(Eventually([&] { return lab_->StatusNumber(1, "frames.received") > 3; }, Seconds(5)));
+  EXPECT_TRUE(Eventually([&] { return StatusNumber(1, "frames.received") > 3; }, Seconds(5)));
 }
 
 INSTANTIATE_TEST_SUITE_P(Aes, JoinWithKeyBytes, testing::Values(16, 24, 32));

@@ -78,8 +78,8 @@ class Outsiders : public DaemonTest {
   int64_t Refused(const std::string& code) const {
     int64_t count = 0;
     for (const int node : honest_) {
-      count += lab_->StatusNumber(node, "sync.refused." + code) +
-               lab_->StatusNumber(node, "frames.dropped." + code);
+      count +=
+          StatusNumber(node, "sync.refused." + code) + StatusNumber(node, "frames.dropped." + code);
     }
     return count;
   }

@@ -104,14 +104,14 @@ class RotationTest : public DaemonTest, public testing::WithParamInterface<SqlDi
     return active == nullptr || !active->is_object() ? 0 : active->at("generation").as_int64();
   }
   // What the node itself seals with, by its own status.
-  std::string SealsWith(int node) const { return lab_->StatusText(node, "key.id"); }
+  std::string SealsWith(int node) const { return StatusText(node, "key.id"); }
   bool AllSealWith(const std::vector<int>& nodes, const std::string& id) const {
     return std::all_of(nodes.begin(), nodes.end(), [&](int node) { return SealsWith(node) == id; });
   }
   // Frames that the node dropped since its start because of a key.
   int64_t KeyDrops(int node) const {
-    return lab_->StatusNumber(node, "frames.dropped.unknown_key") +
-           lab_->StatusNumber(node, "frames.dropped.bad_tag");
+    return StatusNumber(node, "frames.dropped.unknown_key") +
+           StatusNumber(node, "frames.dropped.bad_tag");
   }
   std::string Problem(const absl::StatusOr<json::value>& answer) const {
     if (answer.ok()) return "ok";

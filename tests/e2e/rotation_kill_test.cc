@@ -15,6 +15,7 @@
 #include "store/cluster_key.h"
 #include "tests/e2e/rotation_fixture.h"
 #include "tests/e2e/tool.h"
+#include "tests/support/json_path.h"
 #include "tests/support/wait.h"
 
 namespace sotto {

@@ -216,7 +216,7 @@ class RotationSecrecy : public DaemonTest, public testing::WithParamInterface<Sq
     }
   }
   bool AwaitCode(const std::string& code) {
-    return Eventually([&] { return lab_->StatusText(0, "store.code") == code; }, Seconds(20));
+    return Eventually([&] { return StatusText(0, "store.code") == code; }, Seconds(20));
   }
 
   std::string Answers() {
@@ -298,9 +298,9 @@ class RotationSecrecy : public DaemonTest, public testing::WithParamInterface<Sq
   // What stands in the row is told by a code, never by its text.
   void WriteByHand() {
     Write(kPlain);
-    EXPECT_TRUE(AwaitCode("KEY_PLAIN_REFUSED")) << lab_->StatusText(0, "store.code");
+    EXPECT_TRUE(AwaitCode("KEY_PLAIN_REFUSED")) << StatusText(0, "store.code");
     Write(kMistyped);
-    EXPECT_TRUE(AwaitCode("KEY_BAD_BASE64")) << lab_->StatusText(0, "store.code");
+    EXPECT_TRUE(AwaitCode("KEY_BAD_BASE64")) << StatusText(0, "store.code");
     Fails({"keys", "verify"}, "KEY_BAD_BASE64");
     Fails({"kek", "check"}, "KEY_BAD_BASE64");
     // A start goes on with the key table's.
@@ -314,7 +314,7 @@ class RotationSecrecy : public DaemonTest, public testing::WithParamInterface<Sq
       copy.insert(copy.end(), {"--password-file-from", folder_.File("sql.pass")});
     Works(copy);
     Works({"members", "-o", "json"});
-    EXPECT_TRUE(AwaitCode("STORE_MOVED")) << lab_->StatusText(0, "store.code");
+    EXPECT_TRUE(AwaitCode("STORE_MOVED")) << StatusText(0, "store.code");
     Works({"status", "-o", "json"});
   }
 

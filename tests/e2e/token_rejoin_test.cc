@@ -23,6 +23,7 @@
 #include "cmd/demo/lab.h"
 #include "gossip/base/subprocess.h"
 #include "tests/e2e/tool.h"
+#include "tests/support/json_path.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/wait.h"

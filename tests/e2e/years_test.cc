@@ -8,6 +8,7 @@
 
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/find_program.h"
+#include "tests/support/json_path.h"
 #include "tests/support/wait.h"
 
 namespace sotto {

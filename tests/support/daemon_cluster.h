@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/lab.h"
+#include "tests/support/json_path.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/wait.h"
 
@@ -75,6 +76,24 @@ class DaemonTest : public ::testing::Test {
       }
     }
     return out;
+  }
+
+  // The value at `path` in the node's status. Null if there is none.
+  boost::json::value StatusValue(int node, std::string_view path) const {
+    const auto answer = lab_->Get(node, "/v1/status");
+    const boost::json::value* at = answer.ok() ? At(*answer, "data." + std::string(path)) : nullptr;
+    return at == nullptr ? boost::json::value() : *at;
+  }
+  // A number of the status, such as "frames.dropped.bad_tag". It is 0 if it is missing.
+  int64_t StatusNumber(int node, std::string_view path) const {
+    boost::system::error_code error;
+    const int64_t number = StatusValue(node, path).to_number<int64_t>(error);
+    return error ? 0 : number;
+  }
+  // A string of the status, such as "key.id". It is empty if it is missing.
+  std::string StatusText(int node, std::string_view path) const {
+    const boost::json::value value = StatusValue(node, path);
+    return value.is_string() ? value.get_string().c_str() : "";
   }
 
   // The number that the next event of `node` will have.
