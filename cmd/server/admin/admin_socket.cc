@@ -184,11 +184,9 @@ absl::Status AdminSocket::ClearStale() {
   if (!S_ISSOCK(info.st_mode)) {
     return Unusable("a file that is not a socket already exists at", path_, EEXIST);
   }
-  const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return Unusable("cannot create a socket for", path_, errno);
-  const int result = ConnectSocket(fd, path_);
-  const int error = result == 0 ? 0 : errno;
-  close(fd);
+  const Descriptor fd(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!fd.ok()) return Unusable("cannot create a socket for", path_, errno);
+  const int error = ConnectSocket(fd.get(), path_) == 0 ? 0 : errno;
   // A full backlog (EAGAIN) is somebody, too.
   if (error == 0 || error == EAGAIN || error == EINPROGRESS) return InUse(path_);
   if (error != ECONNREFUSED) {
