@@ -1,8 +1,6 @@
 #include "cmd/agent/cost/request_cost.h"
 
 #include <algorithm>
-#include <chrono>
-#include <future>
 #include <memory>
 #include <optional>
 #include <set>
@@ -19,7 +17,6 @@
 #include "crypto/pki/limited_groups.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
-#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -53,17 +50,6 @@ bool HasOnlyItself(const AgentParts& parts) {
            return member.is_self || member.state == MemberState::kLeft ||
                   member.state == MemberState::kForgotten;
          });
-}
-
-// It also fetches the voter list for a node that has just joined. Empty if the voters are slow.
-std::optional<lease::Result> SurveyLeases(LeaseDriver& leases) {
-  const auto answer = std::make_shared<std::promise<lease::Result>>();
-  auto listing = answer->get_future();
-  leases.ListLeases(
-      [answer](const absl::Status&, const lease::Result& result) { answer->set_value(result); });
-  const std::chrono::nanoseconds longest_listing = ReplyWait({}, kRoundTripMax);
-  if (listing.wait_for(longest_listing) == std::future_status::ready) return listing.get();
-  return std::nullopt;
 }
 
 // The services or locks that a rule takes from hosts.
@@ -106,10 +92,9 @@ CostWarnings CostOfGroupRule(const AgentParts& parts, const std::string& group,
       services.Add(one.service.name, one.member);
     }
   }
-  LeaseDriver& leases = parts.leases->driver();
-  const LeaseDriver::Health health = leases.health();
+  const LeaseDriver::Health health = parts.leases->driver().health();
   const std::optional<lease::Result> survey =
-      health.list.exists() || health.is_database ? SurveyLeases(leases) : lease::Result();
+      health.list.exists() || health.is_database ? parts.leases->Survey() : lease::Result();
   const lease::Result held = survey.value_or(lease::Result());
   for (const lease::HeldLease& one : held.leases) {
     if (hosts.contains(one.member) && !rule->Allows(Permission::kLock, one.name)) {
@@ -148,7 +133,7 @@ std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& cha
   if (!change.voters.empty() && !leases.health().is_database) {
     lease::VoterList list = leases.health().list;
     if (!list.exists()) {
-      const std::optional<lease::Result> survey = SurveyLeases(leases);
+      const std::optional<lease::Result> survey = parts.leases->Survey();
       if (!survey) warnings.push_back(findings::kLocksNotChecked.Note());
       list = survey.value_or(lease::Result()).list;
     }

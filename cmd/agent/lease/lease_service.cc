@@ -313,21 +313,21 @@ std::vector<HealthNote> LeaseService::Notes() const {
   return notes;
 }
 
+std::optional<lease::Result> LeaseService::Survey() {
+  const auto answer = std::make_shared<std::promise<lease::Result>>();
+  auto listing = answer->get_future();
+  driver_->ListLeases(
+      [answer](const absl::Status&, const lease::Result& result) { answer->set_value(result); });
+  const std::chrono::nanoseconds longest_listing = ReplyWait({}, kRoundTripMax);
+  if (listing.wait_for(longest_listing) == std::future_status::ready) return listing.get();
+  return std::nullopt;
+}
+
 std::map<std::string, std::string> LeaseService::VoterStatesFor(const std::string& member,
                                                                 bool ask) {
   LeaseDriver::Health health = driver_->health();
   if (health.list.Find(member) == nullptr) return {};
-  if (ask) {
-    const auto answer = std::make_shared<std::promise<std::vector<lease::VoterStatus>>>();
-    auto voters = answer->get_future();
-    driver_->ListLeases([answer](const absl::Status&, const lease::Result& result) {
-      answer->set_value(result.voters);
-    });
-    const std::chrono::nanoseconds longest_listing = ReplyWait({}, kRoundTripMax);
-    if (voters.wait_for(longest_listing) == std::future_status::ready) {
-      health.voters = voters.get();
-    }
-  }
+  if (const auto survey = ask ? Survey() : std::nullopt) health.voters = survey->voters;
   std::map<std::string, std::string> states;
   for (const lease::VoterStatus& voter : health.voters) {
     states[voter.name] = VoterStateOf(voter.verdict);

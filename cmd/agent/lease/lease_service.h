@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -69,6 +70,9 @@ class LeaseService {
 
   LeaseDriver& driver() { return *driver_; }
   std::vector<HealthNote> Notes() const;
+  // Lists the leases and waits for the result; empty if the voters are slow. It also fetches the
+  // voter list for a node that has just joined.
+  std::optional<lease::Result> Survey();
   // Each voter's state as in VoterStateOf, or nothing unless `member` is a voter. With `ask`, it
   // blocks for up to 3 s to get fresh answers.
   std::map<std::string, std::string> VoterStatesFor(const std::string& member, bool ask);
