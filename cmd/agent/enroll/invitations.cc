@@ -96,11 +96,12 @@ absl::Status TokenRefused(std::string_view code, std::string_view message) {
   return CodedError(absl::StatusCode::kPermissionDenied, code, message);
 }
 
-bool IsIn(const invite::Invitation& invitation, const Invitations::Guest& guest) {
-  return std::any_of(invitation.guests().begin(), invitation.guests().end(),
-                     [&](const invite::Invitation::Guest& one) {
-                       return one.name() == guest.name && one.key_hash() == guest.key_hash;
-                     });
+invite::Invitation::Guest* FindGuest(invite::Invitation* invitation,
+                                     const Invitations::Guest& guest) {
+  for (invite::Invitation::Guest& one : *invitation->mutable_guests()) {
+    if (one.name() == guest.name && one.key_hash() == guest.key_hash) return &one;
+  }
+  return nullptr;
 }
 
 bool IsOpen(const invite::Invitation& invitation, int64_t now_unix_s) {
@@ -180,7 +181,7 @@ absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::stri
         codes::kTokenOtherName,
         absl::StrCat("the token was issued for ", found->name(), ", not for ", guest.name));
   }
-  if (IsIn(*found, guest)) return &*found;
+  if (FindGuest(&*found, guest) != nullptr) return &*found;
   if (IsUsedUp(*found)) {
     return TokenRefused(codes::kTokenUsedUp, absl::StrCat("the token is valid for ", found->uses(),
                                                           found->uses() == 1 ? " host" : " hosts",
@@ -488,16 +489,10 @@ absl::Status Invitations::Use(std::string_view secret, const Guest& guest, int64
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
   FollowClock(&book, now_unix_s);
   SOTTO_ASSIGN_OR_RETURN(invite::Invitation * found, Find(&book, secret, guest, now_unix_s));
-  auto* guests = found->mutable_guests();
-  const auto same = std::find_if(guests->begin(), guests->end(), [&](const auto& one) {
-    return one.name() == guest.name && one.key_hash() == guest.key_hash;
-  });
-  if (same != guests->end() && same->admitted_unix_ms() == guest.admitted_ms) {
-    return absl::OkStatus();
-  }
-  const bool is_new = same == guests->end();
-  if (is_new && guest.reuses_name) ReleaseName(&book, *found, guest.name);
-  SetGuest(guest, is_new ? found->add_guests() : &*same);
+  invite::Invitation::Guest* same = FindGuest(found, guest);
+  if (same != nullptr && same->admitted_unix_ms() == guest.admitted_ms) return absl::OkStatus();
+  if (same == nullptr && guest.reuses_name) ReleaseName(&book, *found, guest.name);
+  SetGuest(guest, same == nullptr ? found->add_guests() : same);
   return WriteBook(directory_, book);
 }
 

@@ -10,6 +10,7 @@
 #include "cmd/agent/certs/ephemeral_members.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/bootstrap.h"
 #include "cmd/agent/enroll/group_tokens.h"
 #include "cmd/agent/enroll/name_reuse.h"
 #include "cmd/agent/enroll/preshared_token.h"
@@ -66,13 +67,8 @@ absl::StatusOr<InviteToken> AddressedToken(const AgentEnv& env, const InvitePara
       return InvalidToken(
           "each address of a token must be a DNS name or a host's IP address, with a port");
     }
-    if (address.ok()) {
-      token.addresses.push_back(*address);
-    } else {
-      token.dns_names.push_back(text);
-    }
   }
-  return token;
+  return params.addresses.empty() ? token : WithAddresses(token, params.addresses);
 }
 
 // The issuers that have not stored this node's record. This node is among them if it has not.
