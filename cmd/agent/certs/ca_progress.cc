@@ -13,12 +13,7 @@
 namespace sotto {
 namespace {
 
-struct Advice {
-  CaStep step;
-  const char* text;
-};
-
-constexpr Advice kAdvice[] = {
+constexpr std::pair<CaStep, const char*> kAdvice[] = {
     {CaStep::kRenewing, findings::kAdviceForRenewing},
     {CaStep::kStoring, findings::kAdviceForStoring},
     {CaStep::kNeedsKey, findings::kAdviceForNeedsKey},
@@ -29,10 +24,10 @@ constexpr Advice kAdvice[] = {
 
 std::string AdviceFor(const CaStatus& status) {
   std::string text;
-  for (const Advice& advice : kAdvice) {
-    const std::vector<std::string> names = HostsAt(status, advice.step);
+  for (const auto& [step, advice] : kAdvice) {
+    const std::vector<std::string> names = HostsAt(status, step);
     if (names.empty()) continue;
-    absl::StrAppend(&text, ". ", absl::Substitute(advice.text, NameList(names), names.front()));
+    absl::StrAppend(&text, ". ", absl::Substitute(advice, NameList(names), names.front()));
   }
   return text;
 }

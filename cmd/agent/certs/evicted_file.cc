@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
@@ -72,8 +73,7 @@ std::string ReadEvicted(const std::string& state_dir, absl::Status* problem) {
 
 absl::Status WriteEvicted(const std::string& state_dir, const std::string& lines) {
   if (const std::string cas = CaLinesOf(lines); cas != ReadCaCopy(state_dir)) {
-    const absl::Status copied = StateDirectory(state_dir).Write(StateFile::kCaHistory, cas);
-    if (!copied.ok()) return copied;
+    SOTTO_RETURN_IF_ERROR(StateDirectory(state_dir).Write(StateFile::kCaHistory, cas));
   }
   return StateDirectory(state_dir).Write(StateFile::kEvicted, lines);
 }

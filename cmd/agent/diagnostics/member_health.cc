@@ -323,10 +323,7 @@ void AddRefusals(const AgentStatus& s, Notes& notes) {
         DiffersFromPeerKey(*s.view, refusal) || refusal.code == codes::kTlsRefusedUnknownCa;
   }
   if (last == nullptr) return;
-  std::string counts;
-  for (const auto& [code, count] : by_code) {
-    absl::StrAppend(&counts, counts.empty() ? "" : ", ", code, " ", count);
-  }
+  const std::string counts = absl::StrJoin(by_code, ", ", absl::PairFormatter(" "));
   // A stranger may connect to any node. A node that no member accepts has the wrong key or CA.
   const bool is_alone = IsAlone(*s.view);
   const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
@@ -409,13 +406,11 @@ bool HasLostAddress(const AgentStatus& status) {
 }
 
 bool HasMetOthers(const NodeView& view) {
-  return std::any_of(view.members.begin(), view.members.end(),
-                     [](const MemberInfo& member) { return !member.is_self; });
+  return !std::ranges::all_of(view.members, &MemberInfo::is_self);
 }
 
 bool HasContacts(const NodeView& view) {
-  return std::any_of(view.contacts.begin(), view.contacts.end(),
-                     [](const ContactInfo& contact) { return !contact.is_self; });
+  return !std::ranges::all_of(view.contacts, &ContactInfo::is_self);
 }
 
 std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<HealthNote> notes) {

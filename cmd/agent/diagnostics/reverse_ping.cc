@@ -107,9 +107,7 @@ PingFunction PingAtAnyDistance(Node* node) {
 
 void ServeReversePings(PingFunction ping, AgentQueries* queries) {
   const auto pinger = std::make_shared<Pinger>(std::move(ping));
-  const auto handler = [pinger](const std::string& from, const std::string& id) {
-    return pinger->Answer(from, id);
-  };
+  const auto handler = std::bind_front(&Pinger::Answer, pinger);
   queries->Register(kTopic, handler);
   queries->RegisterForLimited(kTopic, handler);
 }
@@ -126,10 +124,7 @@ absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member
                                    " did not ping this node. It is not another live member, "
                                    "is busy, or runs a release before 0.2.0"));
   }
-  PingResult result;
-  result.udp = ParseTime(times[0]);
-  result.tcp = ParseTime(times[1]);
-  return result;
+  return PingResult{.udp = ParseTime(times[0]), .tcp = ParseTime(times[1])};
 }
 
 }  // namespace sotto

@@ -233,8 +233,7 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
   const std::string& name = applicant.guest.name;
   SOTTO_RETURN_IF_ERROR(CheckIssuedName(name));
   const std::shared_ptr<const NodeView> view = env_.View();
-  const auto member = std::find_if(view->members.begin(), view->members.end(),
-                                   [&](const MemberInfo& one) { return one.name == name; });
+  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
   const bool is_known = member != view->members.end() && member->state != MemberState::kForgotten;
   if (is_known && member->is_self) {
     std::string message = absl::StrCat(name, " is the name of the inviting host");

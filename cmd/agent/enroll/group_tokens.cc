@@ -95,8 +95,7 @@ absl::Status CheckParams(const InviteParams& params) {
 absl::Status CheckRoom(const ClusterRecord& record, int64_t ends_unix_s, int64_t now_unix_s) {
   const std::vector<RecordEntry> entries = record.Entries(kGroupTokenKind);
   if (entries.size() < ClusterRecord::kEntriesPerKindMax) return absl::OkStatus();
-  const RecordEntry& first = *std::min_element(
-      entries.begin(), entries.end(), [](auto& a, auto& b) { return a.version < b.version; });
+  const RecordEntry& first = *std::ranges::min_element(entries, {}, &RecordEntry::version);
   const int64_t first_ends_s = first.version / kRevisions;
   const bool is_over = first_ends_s <= now_unix_s || first.version % kRevisions == kRevokedRevision;
   if (is_over && first_ends_s < ends_unix_s) return absl::OkStatus();

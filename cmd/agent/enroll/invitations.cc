@@ -408,9 +408,7 @@ absl::StatusOr<std::vector<TokenInfo>> Invitations::List(int64_t now_unix_s) {
     token.uses = one.uses();
     token.hosts = static_cast<size_t>(one.guests_size());
   }
-  std::stable_sort(tokens.begin(), tokens.end(), [](const TokenInfo& a, const TokenInfo& b) {
-    return a.created_unix_s < b.created_unix_s;
-  });
+  std::ranges::stable_sort(tokens, {}, &TokenInfo::created_unix_s);
   return tokens;
 }
 

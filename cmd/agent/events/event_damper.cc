@@ -101,9 +101,7 @@ Instant EventDamper::NextDue() const {
 void EventDamper::Recover(Instant now, const std::vector<MemberInfo>& members) {
   for (auto& [name, flapper] : flappers_) {
     if (!flapper.waiting) continue;
-    const auto it = std::lower_bound(
-        members.begin(), members.end(), name,
-        [](const MemberInfo& member, const std::string& wanted) { return member.name < wanted; });
+    const auto it = std::ranges::lower_bound(members, name, {}, &MemberInfo::name);
     const bool known = it != members.end() && it->name == name;
     if (!known || !IsLiving(it->state)) {
       flapper.waiting.reset();
