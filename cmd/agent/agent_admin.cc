@@ -76,7 +76,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, AgentStatus* out) 
     const std::vector<std::string> addresses = parts.discovery->UnreachableReplicas();
     if (!addresses.empty()) notes.push_back(findings::kReplicasUnreached.Note(NameList(addresses)));
   }
-  for (HealthNote& note : parts.eviction_guard->Notes()) notes.push_back(std::move(note));
+  parts.eviction_guard->AddNotes(&notes);
   if (parts.leases) {
     for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
   }
@@ -398,9 +398,7 @@ AgentStatus AgentAdmin::Status() const {
     out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),
                         key.key->id() == ring.sealing ? report.kek : ""});
   }
-  for (HealthNote& note : ServiceNotes(parts_, &out)) {
-    out.lasting_notes.push_back(std::move(note));
-  }
+  out.lasting_notes = ServiceNotes(parts_, &out);
   if (parts_.disk) parts_.disk->AddNotes(&out.lasting_notes);
   if (parts_.node) out.cluster_state = parts_.node->State();
   out.failing_services = parts_.failing_services;

@@ -84,11 +84,6 @@ absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entr
   return Store(line);
 }
 
-absl::StatusOr<std::string> CaKeyExchange::Sign(const Issuer& issuer,
-                                                const IssuerEntry& entry) const {
-  return issuer.SignEntry(context_.cluster, EntryFor(entry, env_.Trust()->record()));
-}
-
 absl::Status CaKeyExchange::Store(const std::string& line) {
   SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env_.SpreadRecord(line, kTimeout));
   if (!spread.stored.empty()) return absl::OkStatus();
@@ -170,7 +165,8 @@ absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
   if (state != IssuerState::kSent) {
     IssuerEntry sent = receiver;
     sent.state = IssuerState::kSent;
-    SOTTO_ASSIGN_OR_RETURN(line, Sign(issuer, sent));
+    const RecordEntry entry = EntryFor(sent, env_.Trust()->record());
+    SOTTO_ASSIGN_OR_RETURN(line, issuer.SignEntry(context_.cluster, entry));
   }
   // An entry of an earlier attempt may exist only in memory.
   SOTTO_RETURN_IF_ERROR(Store(line));

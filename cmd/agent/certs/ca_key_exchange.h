@@ -46,7 +46,6 @@ class CaKeyExchange {
   void set_removing(bool is_removing) { is_removing_ = is_removing; }
 
  private:
-  absl::StatusOr<std::string> Sign(const Issuer& issuer, const IssuerEntry& entry) const;
   // OK: at least one member has `line` on disk.
   absl::Status Store(const std::string& line);
   // These return the receiver's answer, which is not empty. It may be a refusal.

@@ -142,11 +142,7 @@ std::string CertificateKeeper::Request(const Certificate& used, bool succeeds) {
   const bool is_ed25519 = used.KeyText() == "ED25519";
   absl::StatusOr<std::string> key =
       CreatePrivateKey(is_ed25519 ? SigningKeyKind::kEd25519 : SigningKeyKind::kP256);
-  if (!key.ok()) {
-    LogRefusal(key.status());
-    return {};
-  }
-  absl::StatusOr<std::string> request = CreateCertificateRequest(*key);
+  absl::StatusOr<std::string> request = key.ok() ? CreateCertificateRequest(*key) : key.status();
   if (!request.ok()) {
     LogRefusal(request.status());
     return {};

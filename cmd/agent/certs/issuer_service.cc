@@ -33,8 +33,6 @@ constexpr Duration kFileCheckInterval = Duration::Seconds(30);
 // A round that starts earlier would overlook members. The first round starts by itself.
 constexpr Duration kFindMembersTime = Duration::Seconds(3);
 
-std::string MessageOf(const absl::Status& status) { return std::string(status.message()); }
-
 bool CanReceiveKey(const IssuerFacts& facts, const IssuerEntry& receiver) {
   const MemberFacts* member = FindMember(facts, receiver);
   return member != nullptr && member->is_live() && !member->is_earlier_release;
@@ -242,7 +240,7 @@ absl::Status IssuerService::Transfer(const Issuer& issuer, const IssuerEntry& re
   if (status.ok()) {
     transfer_errors_.erase(receiver.name);
   } else {
-    transfer_errors_[receiver.name] = MessageOf(status);
+    transfer_errors_[receiver.name] = std::string(status.message());
   }
   return status;
 }
@@ -391,7 +389,7 @@ void IssuerService::MarkIssuers(std::vector<MemberCertificate>* members) const {
 void IssuerService::AddNotes(std::vector<HealthNote>* notes) const {
   for (HealthNote& note : FindIssuerWarnings(Facts())) notes->push_back(std::move(note));
   if (const absl::Status problem = keeper_.Problem(); !problem.ok()) {
-    notes->push_back(findings::kRenewalUnusable.Note(MessageOf(problem)));
+    notes->push_back(findings::kRenewalUnusable.Note(problem.message()));
   }
   const MutexLock lock(mutex_);
   if (!round_.blocked_by.empty()) {
@@ -399,14 +397,14 @@ void IssuerService::AddNotes(std::vector<HealthNote>* notes) const {
   }
   if (const absl::Status& failure = renewal_problem_.ok() ? round_.failure : renewal_problem_;
       !failure.ok()) {
-    notes->push_back(findings::kSigningFailed.Note(MessageOf(failure)));
+    notes->push_back(findings::kSigningFailed.Note(failure.message()));
   }
   if (!key_problem_.ok()) {
     notes->push_back(
-        findings::kIssuerUnusable.Note(MessageOf(key_problem_), context_.name, context_.cluster));
+        findings::kIssuerUnusable.Note(key_problem_.message(), context_.name, context_.cluster));
   }
   if (!write_problem_.ok())
-    notes->push_back(findings::kIssuerStateUnwritable.Note(MessageOf(write_problem_)));
+    notes->push_back(findings::kIssuerStateUnwritable.Note(write_problem_.message()));
 }
 
 }  // namespace sotto

@@ -209,19 +209,17 @@ HealthNote EvictionGuard::EvictedNote() const {
   return findings::kEvicted.Note(reason);
 }
 
-std::vector<HealthNote> EvictionGuard::Notes() const {
+void EvictionGuard::AddNotes(std::vector<HealthNote>* notes) const {
   const MutexLock lock(mutex_);
-  std::vector<HealthNote> notes;
-  if (self_.is_evicted()) notes.push_back(EvictedNote());
+  if (self_.is_evicted()) notes->push_back(EvictedNote());
   if (!store_status_.ok()) {
-    notes.push_back(findings::kEvictionNotStored.Note(name_, store_status_.message()));
+    notes->push_back(findings::kEvictionNotStored.Note(name_, store_status_.message()));
   }
   if (ErrorCode(token_status_) == codes::kInvitationsCorrupt) {
-    notes.push_back(findings::kInvitationsCorrupt.Note(token_status_.message()));
+    notes->push_back(findings::kInvitationsCorrupt.Note(token_status_.message()));
   } else if (!token_status_.ok()) {
-    notes.push_back(findings::kTokensNotRevoked.Note(name_, token_status_.message(), state_dir_));
+    notes->push_back(findings::kTokensNotRevoked.Note(name_, token_status_.message(), state_dir_));
   }
-  return notes;
 }
 
 }  // namespace sotto

@@ -58,7 +58,7 @@ class EvictionGuard final : public Reconciler {
   absl::Status CheckMayAdmit();
   // False for the events that would make an evicted node take over from healthy members.
   bool MayRunHandlers(const Event& event);
-  std::vector<HealthNote> Notes() const;
+  void AddNotes(std::vector<HealthNote>* notes) const;
 
  private:
   HealthNote EvictedNote() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
