@@ -26,11 +26,10 @@ class GroupKeeper {
   GroupKeeper(CertContext context, const Roster* roster, std::function<Names()> lock_voters);
 
   // Creates a token, and sets the rule in `params` with it.
-  // GROUP_HOST_PRIVILEGED, INVITATION_INVALID, INVITATIONS_FULL; codes of TokenDesk::Create.
+  // GROUP_HOST_PRIVILEGED; codes of PlanRuleChange and TokenDesk::Create.
   absl::StatusOr<InviteToken> Invite(TokenDesk& tokens, const InviteParams& params);
   // Sets the rule of a known group. An empty `allow` lifts the limit.
-  // NO_ISSUER, TOKEN_UNKNOWN, STATE_UNWRITABLE, GROUP_HOST_PRIVILEGED, INVITATION_INVALID,
-  // INVITATIONS_FULL.
+  // NO_ISSUER, GROUP_HOST_PRIVILEGED, TOKEN_UNKNOWN, STATE_UNWRITABLE; codes of PlanRuleChange.
   absl::StatusOr<RuleOutcome> Set(const std::string& group, const std::string& allow);
   void AddNotes(std::vector<HealthNote>* notes) const;
 
