@@ -1,6 +1,5 @@
 #include "cmd/config/check_places.h"
 
-#include <grp.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -174,12 +173,7 @@ void CheckStateDir(const Config& config, std::vector<ConfigFinding>* findings) {
 }
 
 void CheckGroup(const std::string& name, std::vector<ConfigFinding>* findings) {
-  if (name.empty()) return;
-  std::vector<char> space(16 * 1024);
-  group entry{};
-  group* found = nullptr;
-  getgrnam_r(name.c_str(), &entry, space.data(), space.size(), &found);
-  if (found != nullptr) return;
+  if (name.empty() || FindGroupId(name)) return;
   findings->push_back({FindingLevel::kError, codes::kAdminGroupUnknown, "admin.group",
                        absl::StrCat("group \"", name, "\" does not exist on this host"),
                        absl::StrCat("groupadd --system ", name)});

@@ -6,7 +6,7 @@ import subprocess
 import tomllib
 import unittest
 
-from local_cluster import BUILT, Cluster, free_port, temporary_directory
+from local_cluster import BUILT, Cluster, free_port, skip_without_root, temporary_directory
 from source_tree import BIN
 from waiting import wait_for
 
@@ -62,6 +62,17 @@ class Setup(unittest.TestCase):
         cluster.host("a").settings["gossip.bind"] = f"127.0.0.1:{port}"
         cluster.start("a")
         run_agent()
+
+    def test_a_large_admin_group_is_found(self):
+        skip_without_root()
+        cluster = self.cluster
+        cluster.init("a", start=False)
+        groups = cluster.home("a") / "group"
+        groups.write_text(f"staff9:x:4711:{','.join(f'user{n}' for n in range(5000))}\n")
+        with_groups = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/group && "$@"']
+        done = cluster.execute([*with_groups, str(groups), *cluster.argv("a"), "--check"],
+                               {"SOTTO_ADMIN__GROUP": "staff9"})
+        self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_a_long_directory_is_named_as_the_cause(self):
         cluster = self.cluster
