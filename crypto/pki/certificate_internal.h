@@ -90,6 +90,7 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
 // Refuses a node that was evicted or replaced.
 Refusal CheckEviction(const TrustStore& trust, const std::string& name, int64_t admitted_ms);
 
+std::vector<std::string> AlternativeNamesIn(const X509* x509);  // "dns:NAME" and "uri:URI"
 // The one sotto URI of a certificate: CERT_NO_IDENTITY.
 absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509);
 
