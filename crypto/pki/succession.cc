@@ -24,19 +24,13 @@ bool IsOlder(const Certificate& one, const Certificate& other) {
 
 CertificateRef SignerOf(const Certificate& certificate,
                         std::span<const CertificateRef> authorities) {
-  if (const CertificateRef& known = certificate.native().signer) {
-    const auto same = std::ranges::find_if(authorities, [&](const CertificateRef& ca) {
-      return EVP_PKEY_eq(X509_get0_pubkey(ca->native().x509.get()),
-                         X509_get0_pubkey(known->native().x509.get())) == 1;
-    });
-    ERR_clear_error();
-    return same == authorities.end() ? nullptr : *same;
-  }
-  const internal::X509Ptr x509 = internal::X509Of(certificate);
-  const auto signer = std::find_if(
-      authorities.begin(), authorities.end(), [&x509](const CertificateRef& authority) {
-        return X509_verify(x509.get(), X509_get0_pubkey(authority->native().x509.get())) == 1;
-      });
+  const CertificateRef& known = certificate.native().signer;
+  const internal::X509Ptr x509 = known ? nullptr : internal::X509Of(certificate);
+  const auto signer = std::ranges::find_if(authorities, [&](const CertificateRef& ca) {
+    EVP_PKEY* key = X509_get0_pubkey(ca->native().x509.get());
+    if (known) return EVP_PKEY_eq(key, X509_get0_pubkey(known->native().x509.get())) == 1;
+    return X509_verify(x509.get(), key) == 1;
+  });
   ERR_clear_error();
   return signer == authorities.end() ? nullptr : *signer;
 }
