@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/base64.h"
 #include "crypto/hkdf.h"
@@ -91,9 +92,7 @@ absl::StatusOr<KekRef> ParseKekText(std::string_view text, bool allow_weak) {
   absl::StatusOr<SecretBytes> bytes = DecodeBase64(text);
   if (!bytes.ok()) return BadText(text);
   absl::StatusOr<KekRef> kek = Kek::Create(*std::move(bytes), allow_weak);
-  const bool hex = std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
-  });
+  const bool hex = std::ranges::all_of(text, absl::ascii_isxdigit);
   if (ErrorCode(kek.status()) != codes::kKekBadLength || !hex) return kek;
   return CodedError(
       StatusCode::kInvalidArgument, codes::kKekBadLength,

@@ -19,22 +19,14 @@
 namespace sotto {
 namespace {
 
-// Removes the first line from `text` and returns it.
-std::string_view TakeLine(std::string_view* text) {
-  const std::string_view line = text->substr(0, text->find('\n'));
-  text->remove_prefix(std::min(text->size(), line.size() + 1));
-  return line;
-}
-
 struct Told {
   std::string name;
   int64_t until_ms = 0;
   std::string signature;  // base64
 };
 
-std::optional<Told> Parse(std::string_view line) {
-  const std::vector<std::string> words =
-      absl::StrSplit(absl::string_view(line.data(), line.size()), ' ');
+std::optional<Told> Parse(absl::string_view line) {
+  const std::vector<std::string> words = absl::StrSplit(line, ' ');
   Told told;
   if (words.size() != 3 || !IsValidMemberName(words[0]) ||
       !absl::SimpleAtoi(words[1], &told.until_ms) || told.until_ms <= 0) {
@@ -77,8 +69,8 @@ absl::StatusOr<std::string> SignEviction(const Credentials& authority, std::stri
 bool Evictions::Add(std::string_view text, std::string_view cluster,
                     std::span<const CertificateRef> authorities) {
   bool is_more = false;
-  while (!text.empty()) {
-    std::optional<Told> told = Parse(TakeLine(&text));
+  for (const absl::string_view line : absl::StrSplit(std::string(text), '\n')) {
+    std::optional<Told> told = Parse(line);
     if (!told || told->until_ms <= UntilMs(told->name)) continue;
     if (lines_.size() >= kMax && !lines_.contains(told->name)) continue;
     std::string signature;
@@ -103,8 +95,8 @@ int64_t Evictions::UntilMs(std::string_view name) const {
 
 bool Evictions::Covers(std::string_view text) const {
   bool has_line = false;
-  while (!text.empty()) {
-    const std::optional<Told> told = Parse(TakeLine(&text));
+  for (const absl::string_view line : absl::StrSplit(std::string(text), '\n')) {
+    const std::optional<Told> told = Parse(line);
     if (!told) continue;
     if (UntilMs(told->name) < told->until_ms) return false;
     has_line = true;

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/secret_bytes.h"
@@ -47,9 +48,9 @@ absl::Status Invalid(std::string_view why) {
                    "; expected file:/path, folder:/path, credential:NAME or env:NAME"));
 }
 
-bool IsWordChar(char c, std::string_view more) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-         more.find(c) != std::string_view::npos;
+bool IsAlphanumericOr(std::string_view more, std::string_view name) {
+  return std::ranges::all_of(
+      name, [more](char c) { return absl::ascii_isalnum(c) || more.find(c) != more.npos; });
 }
 
 // A second source behind a separator. A path may hold such bytes, though no sane one does.
@@ -74,15 +75,13 @@ absl::Status CheckName(const KekSource& source) {
     case Kind::kFolder:
       return LooksLikeSecret(name) ? Invalid("has a key in place of the path") : absl::OkStatus();
     case Kind::kCredential:
-      if (name.front() == '.' || name.size() > 255 ||
-          !std::all_of(name.begin(), name.end(), [](char c) { return IsWordChar(c, "._-@:"); })) {
+      if (name.front() == '.' || name.size() > 255 || !IsAlphanumericOr("._-@:", name)) {
         return Invalid(
             "has an invalid credential name (use letters, digits, \".\", \"_\" and \"-\")");
       }
       return absl::OkStatus();
     case Kind::kEnvironment:
-      if ((name.front() >= '0' && name.front() <= '9') ||
-          !std::all_of(name.begin(), name.end(), [](char c) { return IsWordChar(c, "_"); })) {
+      if ((name.front() >= '0' && name.front() <= '9') || !IsAlphanumericOr("_", name)) {
         return Invalid("has an invalid variable name (use letters, digits and \"_\")");
       }
       if (name.starts_with("SOTTO_") && name.find("__") != std::string_view::npos) {
