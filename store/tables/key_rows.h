@@ -63,6 +63,7 @@ struct KeyRow {
   bool automatic = false;  // activated by the leader as soon as all living members hold it
 
   KeyOrigin origin() const;
+  bool operator==(const KeyRow&) const = default;
 };
 
 // One row of ClusterMembers: what a member last said of itself.
@@ -72,6 +73,8 @@ struct KeyMember {
   std::optional<uint64_t> sealing;  // the generation that it seals with
   std::string trouble;              // the code that keeps it from a newer key; or empty
   int64_t last_seen_ms = 0;
+
+  bool operator==(const KeyMember&) const = default;
 };
 
 // Selects member rows by primary key, so the cost does not depend on the table's size.

@@ -82,28 +82,11 @@ std::vector<std::string> Spelled(const std::vector<SqlRow>& history) {
   return out;
 }
 
-bool IsSame(const KeyRow& a, const KeyRow& b) {
-  return a.generation == b.generation && a.id == b.id && a.state == b.state && a.value == b.value &&
-         a.created_ms == b.created_ms && a.activated_ms == b.activated_ms &&
-         a.retire_at_ms == b.retire_at_ms && a.actor == b.actor && a.automatic == b.automatic;
-}
-
-bool IsSame(const KeyMember& a, const KeyMember& b) {
-  return a.name == b.name && a.held == b.held && a.sealing == b.sealing && a.trouble == b.trouble &&
-         a.last_seen_ms == b.last_seen_ms;
-}
-
-template <typename Row>
-bool AreSame(const std::vector<Row>& a, const std::vector<Row>& b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](const Row& left, const Row& right) { return IsSame(left, right); });
-}
-
 // The first table in which the two differ; empty if none.
 std::string DifferenceOf(const Holding& a, const Holding& b) {
   if (!b.rows.row_status.ok() || a.rows.value != b.rows.value) return "Systems";
-  if (!b.rows.malformed.empty() || !AreSame(a.rows.keys, b.rows.keys)) return "ClusterKeys";
-  if (!AreSame(a.rows.members, b.rows.members)) return "ClusterMembers";
+  if (!b.rows.malformed.empty() || a.rows.keys != b.rows.keys) return "ClusterKeys";
+  if (a.rows.members != b.rows.members) return "ClusterMembers";
   return Spelled(a.history) == Spelled(b.history) ? "" : "ClusterKeyHistory";
 }
 
