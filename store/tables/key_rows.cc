@@ -13,6 +13,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
 #include "store/tables/key_queries.h"
@@ -510,8 +511,7 @@ absl::Status InsertKeyEvent(SqlTransaction& transaction, std::string_view cluste
   // Rows of one millisecond are kept apart by chance.
   std::array<uint8_t, 8> random{};
   SOTTO_RETURN_IF_ERROR(FillRandom(random));
-  std::string row_id;
-  for (const uint8_t byte : random) absl::StrAppend(&row_id, absl::Hex(byte, absl::kZeroPad2));
+  const std::string row_id = Hex(random);
   const std::string key_id = ToString(event.id);
   const SqlParam params[] = {cluster,
                              event.at_ms,

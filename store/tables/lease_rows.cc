@@ -14,6 +14,7 @@
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "gossip/protocol/lease/values.h"
 #include "store/sql/sql_internal.h"
 
@@ -130,12 +131,7 @@ SqlStatement LeaseStatement(SqlDialect dialect, std::string_view cluster, std::s
   return {absl::StrReplaceAll(text, {{"$CLUSTER", "?"}}), params};
 }
 
-std::string LockRowId(std::string_view name) {
-  const Hash256 hash = Sha256(name);
-  std::string id;
-  for (size_t i = 0; i < 16; ++i) absl::StrAppend(&id, absl::Hex(hash.bytes[i], absl::kZeroPad2));
-  return id;
-}
+std::string LockRowId(std::string_view name) { return Hex(Sha256(name).bytes).substr(0, 32); }
 
 // "'ID', 'ID', …", or nothing.
 std::string QuotedLockRowIds(const std::vector<std::string>& names) {
