@@ -148,6 +148,7 @@ class Change {
 
   Database& database_;
   const RekeyParams& params_;
+  const FileRules backup_rules_{.bytes_max = kPlainFileBytesMax, .also_owner = params_.also_owner};
   bool has_tables_ = true;
   std::vector<BackupEntry> entries_;  // to put back
   bool wrote_backup_ = false;         // by an earlier attempt of this call
@@ -223,13 +224,8 @@ absl::Status Change::Backup() {
   if (wrote_backup_) return AtomicWrite(params_.backup, text, 0600);
   absl::Status status = AtomicCreate(params_.backup, text, 0600);
   if (ErrorCode(status) == codes::kFileExists) {
-    FileRules rules;
-    rules.bytes_max = kPlainFileBytesMax;
-    rules.also_owner = params_.also_owner;
-    const auto there = ReadSecretFile(params_.backup, rules);
-    const bool same = there.ok() && std::equal(text.begin(), text.end(), there->view().begin(),
-                                               there->view().end());
-    if (same) status = absl::OkStatus();
+    const auto there = ReadSecretFile(params_.backup, backup_rules_);
+    if (there.ok() && std::ranges::equal(text, there->view())) status = absl::OkStatus();
   }
   SOTTO_RETURN_IF_ERROR(status);
   wrote_backup_ = report_.backed_up = true;
@@ -306,12 +302,9 @@ absl::Status Change::PlanRollBack() {
 }
 
 absl::Status Change::ReadBackup() {
-  FileRules rules;
-  rules.bytes_max = kPlainFileBytesMax;
-  rules.also_owner = params_.also_owner;
   // Like PEM, a backup consists of lines whose indentation and line endings mean nothing.
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes,
-                         ReadSecretText(params_.backup, SecretForm::kPem, rules));
+                         ReadSecretText(params_.backup, SecretForm::kPem, backup_rules_));
   const std::string text(bytes.view().begin(), bytes.view().end());
   auto entries = internal::ParseKekBackup(text, params_.cluster);
   if (!entries.ok()) return WithContext(entries.status(), params_.backup);
