@@ -291,12 +291,9 @@ std::vector<std::string> Pending(const KeyStatus& status, bool is_json) {
   return pending;
 }
 
-int DeadlinePassed(Context& context, double timeout_s, const std::vector<std::string>& pending,
-                   const absl::Status& last) {
-  Complaint complaint{kExitDeadline,
-                      codes::kWaitDeadline,
-                      "the key change did not finish within " + HumanDuration(timeout_s),
-                      {}};
+// `last` is the result of the last request to the daemon.
+int FailUnfinished(Context& context, Complaint complaint, const std::vector<std::string>& pending,
+                   const absl::Status& last = absl::OkStatus()) {
   if (!last.ok()) {
     complaint.Add("state", Describe(last));
     return context.Fail(complaint.Add("do", "sotto explain " + ErrorCode(last)));
@@ -316,16 +313,10 @@ int ShowStatus(Context& context, const ApiClient& client,
   });
 }
 
-int Interrupted(Context& context, double seconds, const std::vector<std::string>& pending) {
-  Complaint complaint{
-      kExitPartial, codes::kInterrupted, "interrupted after " + HumanDuration(seconds), {}};
-  complaint.Add("what", "still waiting for " + JoinWords(pending));
-  return context.Fail(
-      complaint.Add("do", "run `sotto keys status` to see the state of each member"));
-}
-
 int WaitForKeys(Context& context, ApiClient& client) {
   const double timeout_s = context.TimeoutOr(60);
+  const Complaint late{kExitDeadline, codes::kWaitDeadline,
+                       "the key change did not finish within " + HumanDuration(timeout_s)};
   RealPause pause;
   const double begin = pause.Now();
   const auto elapsed = [&] { return pause.Now() - begin; };
@@ -341,7 +332,7 @@ int WaitForKeys(Context& context, ApiClient& client) {
         limit_s < kQueryTimeoutS && ErrorCode(envelope.status()) == codes::kDaemonTimeout;
     if (is_cut_short && !pending.empty()) {
       progress.End();
-      return DeadlinePassed(context, timeout_s, pending, last);
+      return FailUnfinished(context, late, pending, last);
     }
     if (is_cut_short) {
       client.set_timeout_s(kPollInterval);
@@ -368,8 +359,9 @@ int WaitForKeys(Context& context, ApiClient& client) {
     const bool in_time = elapsed() + kPollInterval <= timeout_s;
     if (in_time && pause.Sleep(kPollInterval)) continue;
     progress.End();
-    return pause.interrupted() ? Interrupted(context, elapsed(), pending)
-                               : DeadlinePassed(context, timeout_s, pending, last);
+    if (!pause.interrupted()) return FailUnfinished(context, late, pending, last);
+    const std::string message = "interrupted after " + HumanDuration(elapsed());
+    return FailUnfinished(context, {kExitPartial, codes::kInterrupted, message}, pending);
   }
 }
 
