@@ -27,9 +27,7 @@ int RunVersion(Context& context) {
                            {"sottod_commit", nullptr}};
   if (!BuildCommit().empty()) data["sotto_commit"] = std::string(BuildCommit());
   api::Version daemon;
-  auto client = context.Client();
-  if (client.ok()) {
-    client->set_timeout_s(context.TimeoutOr(1));
+  if (const auto client = context.Client(/*fallback_s=*/1); client.ok()) {
     // That no daemon runs is no error here.
     const auto answer = client->Call(api::kGetVersion);
     if (answer.ok()) daemon = answer->data;

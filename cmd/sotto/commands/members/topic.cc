@@ -165,8 +165,7 @@ absl::Status PublishInput(Context& context, const TopicFlags& flags, TopicPublis
 
 absl::StatusOr<int> RunTopicPublish(Context& context, const TopicFlags& flags) {
   SOTTO_RETURN_IF_ERROR(ValidateTopic(flags.name));
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  client.set_timeout_s(context.TimeoutOr(kPublishTimeoutS));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client(kPublishTimeoutS));
   TopicPublisher publisher(context, client, flags.name);
   const absl::Status status = api::ExplainOldDaemon(PublishInput(context, flags, publisher));
   const api::Published& total = publisher.total();
