@@ -118,9 +118,7 @@ absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const InitFlag
   if (written.ok()) return path;
   if (ErrorCode(written) != codes::kFileExists) return written;
   const absl::StatusOr<SecretBytes> there = ReadSecretFile(path, FileRules());
-  const bool is_same = there.ok() && std::equal(text.begin(), text.end(), there->view().begin(),
-                                                there->view().end());
-  if (is_same) return path;
+  if (there.ok() && std::ranges::equal(text, there->view())) return path;
   return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
                              path + " already exists and may belong to another cluster"),
                   "do", "Choose another path with --recovery FILE.");
