@@ -133,6 +133,8 @@ int64_t AdmittedMsOf(const X509* x509);
 std::string KeyTextOf(EVP_PKEY* key);
 bool IsP256(EVP_PKEY* key);
 bool IsEd25519(EVP_PKEY* key);
+bool IsRsaKey(EVP_PKEY* key);
+bool IsP384Key(EVP_PKEY* key);
 
 }  // namespace internal
 }  // namespace sotto

@@ -35,6 +35,9 @@ std::string EcdsaDer(std::string_view raw);
 // The reverse. Of the two signatures (r, s) and (r, n - s), it returns the one with the low s.
 absl::StatusOr<std::string> EcdsaRaw(std::string_view der);
 
+// Signatures in OpenSSL's own form, which is DER for ECDSA. The caller checks the key's type.
+absl::StatusOr<std::string> SignNative(EVP_PKEY* key, std::string_view message);
+bool VerifyNative(EVP_PKEY* key, std::string_view message, std::string_view signature);
 // See Certificate::VerifySignature. `key` may be null.
 bool VerifyWithKey(EVP_PKEY* key, std::string_view message, std::string_view signature);
 
