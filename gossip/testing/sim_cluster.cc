@@ -47,9 +47,6 @@ class ScopedFlag {
   const bool before_;
 };
 
-Duration FromChrono(std::chrono::nanoseconds span) { return Duration::Nanos(span.count()); }
-std::chrono::nanoseconds ToChrono(Duration span) { return std::chrono::nanoseconds(span.nanos()); }
-
 uint64_t Seed(uint64_t wanted) {
   if (const Trial* trial = Trial::Current()) return trial->plan.seed;
   return PlanFromEnvironment().value_or(TrialPlan{.seed = wanted}).seed;
@@ -180,8 +177,6 @@ class SimCluster::Impl {
     return world_.RunUntil(is_done, limit);
   }
 
-  std::chrono::nanoseconds Now() const { return ToChrono(world_.now() - Instant::FromNanos(0)); }
-
   void Say(const std::string& text) { log_->AddRoutine(text); }
   void LogFault(const std::string& text) { log_->AddFault(text); }
 
@@ -262,11 +257,11 @@ class SimCluster::Impl {
 
   // Callbacks run apart from the protocol, as a node's do; what a stopped process has not told yet
   // waits.
-  void Schedule(uint32_t node) {
+  void Schedule(uint32_t node, Duration delay = {}) {
     Ear& ear = ears_[node];
     if ((ear.callbacks.empty() && ear.state_watchers.empty()) || ear.scheduled) return;
     ear.scheduled = true;
-    world_.After(Duration(), [this, node] {
+    world_.After(delay, [this, node] {
       ears_[node].scheduled = false;
       Deliver(node);
     });
@@ -408,15 +403,8 @@ class SimCluster::Impl {
 
   void Deliver(uint32_t node) {
     if (!world_.running(node)) return;
-    if (world_.paused(node)) {
-      // Looked at again until the process wakes up or ends.
-      ears_[node].scheduled = true;
-      world_.After(Duration::Millis(10), [this, node] {
-        ears_[node].scheduled = false;
-        Deliver(node);
-      });
-      return;
-    }
+    // Looked at again until the process wakes up or ends.
+    if (world_.paused(node)) return Schedule(node, Duration::Millis(10));
     const uint64_t epoch = ears_[node].epoch;
     std::deque<WatchItem> items = std::exchange(ears_[node].queue, {});
     const auto view = View(node);
@@ -676,21 +664,21 @@ void SimCluster::SetRoundTrip(uint32_t a, uint32_t b, std::chrono::milliseconds 
 
 // ---- time ---------------------------------------------------------------------------------------
 
-std::chrono::nanoseconds SimCluster::Now() const { return impl_->Now(); }
+std::chrono::nanoseconds SimCluster::Now() const { return impl_->world().now() - Instant(); }
 
 void SimCluster::RunFor(std::chrono::nanoseconds span) {
   if (span.count() < 0) impl_->Warn("RunFor with a negative time turns the clock back");
   const ScopedFlag in_run = impl_->EnterRun();
-  impl_->world().RunFor(FromChrono(span));
+  impl_->world().RunFor(span);
 }
 
 bool SimCluster::RunUntil(const std::function<bool()>& done, std::chrono::nanoseconds limit) {
-  return impl_->RunUntil(done, FromChrono(limit));
+  return impl_->RunUntil(done, limit);
 }
 
 void SimCluster::After(std::chrono::nanoseconds delay, std::function<void()> action) {
   if (delay.count() < 0) impl_->Abort("After: the delay is negative");
-  impl_->world().After(FromChrono(delay), std::move(action));
+  impl_->world().After(delay, std::move(action));
 }
 
 // ---- what nodes see -----------------------------------------------------------------------------
@@ -722,13 +710,9 @@ void SimCluster::OnDatagram(uint32_t node, std::function<void(const ReceivedMess
   impl_->SetDatagramCallback(node, std::move(callback));
 }
 
-std::chrono::nanoseconds SimCluster::DetectionBound() const {
-  return ToChrono(impl_->world().DeathBound());
-}
+std::chrono::nanoseconds SimCluster::DetectionBound() const { return impl_->world().DeathBound(); }
 
-std::chrono::nanoseconds SimCluster::HealBound() const {
-  return ToChrono(impl_->world().HealBound());
-}
+std::chrono::nanoseconds SimCluster::HealBound() const { return impl_->world().HealBound(); }
 
 // ---- failures -----------------------------------------------------------------------------------
 
