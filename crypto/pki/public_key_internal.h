@@ -35,7 +35,8 @@ std::string EcdsaDer(std::string_view raw);
 // The reverse. Of the two signatures (r, s) and (r, n - s), it returns the one with the low s.
 absl::StatusOr<std::string> EcdsaRaw(std::string_view der);
 
-// Signatures in OpenSSL's own form, which is DER for ECDSA. The caller checks the key's type.
+// Signatures in OpenSSL's form, which is DER for ECDSA. Vouchers also use P-384 and RSA-PSS, so
+// the caller checks the key's type. Errors: SIGN_FAILED, or false.
 absl::StatusOr<std::string> SignNative(EVP_PKEY* key, std::string_view message);
 bool VerifyNative(EVP_PKEY* key, std::string_view message, std::string_view signature);
 // See Certificate::VerifySignature. `key` may be null.

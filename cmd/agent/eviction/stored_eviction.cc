@@ -14,9 +14,10 @@ absl::Status CheckStoredEvictions(const AgentConfig& config, const TlsFiles& fil
   const auto rows = TransactForValue(database, SqlMode::kRead, [&](SqlTransaction& transaction) {
     return ReadEvictionRows(transaction, config.node.cluster);
   });
-  const std::string lines = rows.ok() ? absl::StrJoin(*rows, "") : "";
+  if (!rows.ok()) return absl::OkStatus();
+  const std::string lines = absl::StrJoin(*rows, "");
   const std::string& name = config.node.name;
-  if (!rows.ok() || lines.find(name) == std::string::npos) return absl::OkStatus();
+  if (lines.find(name) == std::string::npos) return absl::OkStatus();
   const auto authorities = Certificate::AllFromPem(files.ca_pem);
   if (!authorities.ok()) return absl::OkStatus();
   Evictions evictions;

@@ -20,7 +20,7 @@ std::string LeftMarker() { return StateDirectory("/var/lib/sotto").PathOf(StateF
 bool IsInAppGroup() {
   group entry{};
   group* found = nullptr;
-  std::vector<char> buffer(size_t{64} << 10);
+  std::vector<char> buffer(size_t{1} << 20);  // for the names of all members
   getgrnam_r("sotto-app", &entry, buffer.data(), buffer.size(), &found);
   return found != nullptr && (entry.gr_gid == getegid() || group_member(entry.gr_gid) != 0);
 }
