@@ -553,7 +553,9 @@ class MysqlDriver : public SqlDriver {
             is_other_protocol =
                 got == MYSQL_WAIT_WRITE ? GreetsInOtherProtocol(socket, deadline) : false;
             if (is_other_protocol == true) shutdown(socket, SHUT_RDWR);
-            if (LeftUntil(deadline) > milliseconds(0)) handshake.OnProgress();
+            // The watchdog would close the socket now, and that would look like progress.
+            if (LeftUntil(deadline) == milliseconds(0)) return int{MYSQL_WAIT_READ};
+            handshake.OnProgress();
           }
           std::optional<SocketWatchdog> watchdog;
           if (url_.tls) watchdog.emplace(socket, deadline);
