@@ -215,7 +215,12 @@ TEST_F(StatementCodecTest, KindIsUnderTheSignature) {
 TEST_F(StatementCodecTest, SomebodyElseCannotSign) {
   const std::string good = Alive()->bytes;
   // gw-2's certificate is not the one that the statement names.
-  EXPECT_EQ(Verify(good, gw2_), DropReason::kUnknownCertificate);
+  UnverifiedStatement parsed;
+  ASSERT_EQ(ParseStatement(good, &parsed), DropReason::kNone);
+  const Certificate& other = *gw2_.credentials->certificate();
+  const auto identity = trust_->Verify(other, {}, CertificateRole::kNode, kNow);
+  SOTTO_ASSERT_OK(identity);
+  EXPECT_EQ(VerifyStatementBy(parsed, other, *identity, *trust_), DropReason::kUnknownCertificate);
   // gw-2 names its own certificate and signs well, but speaks as gw-1.
   StatementContext liar = gw2_;
   liar.name = "gw-1";

@@ -156,6 +156,10 @@ TEST(KeyLedger, ACertificateAloneCannotReportALeak) {
   SOTTO_ASSERT_OK(outsider.ledger->AddLeak({}, kNow));
   SOTTO_ASSERT_OK(member.ledger->AddLeak({}, kNow));
   EXPECT_FALSE(host.ledger->MergeLabels(outsider.ledger->ExportLabels(), kNow));
+  // A fingerprint is public, so the outsider can also name the host's key.
+  const KeyLabels forged = outsider.ledger->labels().For({Id(1)});
+  const LabelSecrets wrong = {{Id(1), outsider.agent->lineage().SecretOf(Id(9))}};
+  EXPECT_FALSE(host.ledger->MergeLabels(EncodeLabels(forged, wrong), kNow));
   EXPECT_EQ(host.Mark(1), KeyMark::kNone);
   EXPECT_TRUE(host.ledger->MergeLabels(member.ledger->ExportLabels(), kNow));
   EXPECT_EQ(host.Mark(1), KeyMark::kLeaked);
