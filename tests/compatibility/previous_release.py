@@ -35,7 +35,7 @@ LEFT_OUT = {
     "chart_test.py", "model_test.py", "simulation_test.py",  # they run neither program
     "row_mutations_test.py", "row_simulation_test.py",  # nor do these
     "consul_clients_test.py", "resolvers_test.py",  # they download other programs
-    "released_test.py",  # today's version of it covers more releases
+    "released_test.py", "database_change_test.py",  # they need git; today's versions run instead
 }
 RUN_ALONE = {"cron_test.py", "faults_test.cc"}  # their timing needs an idle machine
 # The release's own programs that a Python test runs beside today's.
