@@ -5,7 +5,6 @@
 #include <cstdint>
 
 #include "absl/strings/str_format.h"
-
 #include "absl/time/time.h"
 
 namespace sotto::api {

@@ -13,8 +13,8 @@ namespace sotto::cli {
 int RunProgram(const std::vector<std::string>& words, const std::string& output = "");
 
 // Runs a program that reads from /dev/null and writes to this process's standard error. At the time
-// limit, its process group is killed. Returns "" if the program exits with 0, and otherwise a phrase
-// such as "exited with status 1".
+// limit, its process group is killed. Returns "" if the program exits with 0, and otherwise a
+// phrase such as "exited with status 1".
 std::string RunTimedCommand(const std::vector<std::string>& argv, double limit_s);
 
 }  // namespace sotto::cli
