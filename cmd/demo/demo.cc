@@ -13,10 +13,10 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/keyboard.h"
 #include "cmd/demo/lab.h"
+#include "cmd/demo/process.h"
 #include "cmd/demo/story.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/base/subprocess.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -66,55 +66,6 @@ absl::StatusOr<std::string> MakeDemoDirectory(const std::string& parent) {
                       absl::StrCat("cannot create ", path, ": ", std::strerror(errno)));
   }
   return path;
-}
-
-FolderGuard::FolderGuard(const std::string& folder) : folder_(folder) {
-  Pipe ends;
-  if (!ends.Open()) return;
-  child_ = fork();
-  if (child_ == 0) {
-    setsid();
-    signal(SIGINT, SIG_IGN);
-    signal(SIGTERM, SIG_IGN);
-    signal(SIGHUP, SIG_IGN);
-    const int wait_on = dup2(ends.read.get(), STDIN_FILENO);
-    closefrom(3);
-    close(STDOUT_FILENO);
-    close(STDERR_FILENO);
-    char word = 0;
-    ssize_t got;
-    do {
-      got = read(wait_on, &word, 1);
-    } while (got < 0 && errno == EINTR);
-    if (got == 0) {
-      // The daemons die by the kernel's hand at the same moment; they may still be writing.
-      std::error_code ignored;
-      for (int tries = 0; tries < 20 && std::filesystem::exists(folder_, ignored); tries++) {
-        std::filesystem::remove_all(folder_, ignored);
-        usleep(100'000);
-      }
-    }
-    _exit(0);
-  }
-  pipe_ = std::move(ends.write);
-}
-
-void FolderGuard::EndChild(char word) {
-  if (pipe_.ok()) (void)!write(pipe_.get(), &word, 1);
-  pipe_.Reset();
-  if (child_ > 0) WaitForSubprocess(child_);
-  child_ = -1;
-}
-
-void FolderGuard::Release() {
-  EndChild('k');
-  folder_.clear();
-}
-
-FolderGuard::~FolderGuard() {
-  EndChild('d');
-  std::error_code ignored;
-  if (!folder_.empty()) std::filesystem::remove_all(folder_, ignored);
 }
 
 absl::Status FindSottod(std::string* path) {

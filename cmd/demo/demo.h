@@ -6,15 +6,12 @@
 #ifndef SOTTO_CMD_DEMO_DEMO_H_
 #define SOTTO_CMD_DEMO_DEMO_H_
 
-#include <sys/types.h>
-
 #include <functional>
 #include <iosfwd>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/base/descriptor.h"
 
 namespace sotto {
 
@@ -35,27 +32,6 @@ absl::Status RunDemo(const DemoOptions& options);
 
 // Creates a private directory. `parent` must be short enough for Unix sockets. INTERNAL LAB_FILE.
 absl::StatusOr<std::string> MakeDemoDirectory(const std::string& parent);
-
-// Removes a folder when this process ends without having done so itself, also after SIGKILL: a
-// small child waits for our end. Make it before any thread is started.
-class FolderGuard {
- public:
-  explicit FolderGuard(const std::string& folder);
-  // Removes the folder now, unless it was released.
-  ~FolderGuard();
-  FolderGuard(const FolderGuard&) = delete;
-  FolderGuard& operator=(const FolderGuard&) = delete;
-
-  // The folder stays.
-  void Release();
-
- private:
-  void EndChild(char word);
-
-  std::string folder_;
-  Descriptor pipe_;
-  pid_t child_ = -1;
-};
 
 // The sottod that belongs to this program: beside it, or where the build puts it.
 // NOT_FOUND DEMO_NO_SOTTOD.

@@ -14,14 +14,10 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
-#include <cstring>
-#include <string_view>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 
 namespace sotto {
@@ -54,22 +50,6 @@ std::vector<std::string> ProgramCandidates(const SubprocessOptions& options) {
   std::vector<std::string> files = absl::StrSplit(path != nullptr ? path : "/bin:/usr/bin", ':');
   for (std::string& file : files) absl::StrAppend(&file, file.empty() ? "" : "/", name);
   return files;
-}
-
-constexpr std::chrono::milliseconds kReapPoll{5};
-
-absl::Status StartError(std::string_view what, int error) {
-  return CodedError(absl::StatusCode::kInternal, codes::kProcessStartFailed,
-                    absl::StrCat(std::string(what), ": ", std::strerror(error)));
-}
-
-std::vector<std::string> EnvironmentOf(const ChildProcess::Options& options) {
-  std::vector<std::string> out;
-  for (char** entry = environ; *entry != nullptr; entry++) {
-    if (!std::string_view(*entry).starts_with("SOTTO_")) out.emplace_back(*entry);
-  }
-  for (const auto& [name, value] : options.env) out.push_back(absl::StrCat(name, "=", value));
-  return out;
 }
 
 // The steps between fork and exec. The constructor runs before fork and does all the allocation.
@@ -240,66 +220,6 @@ int WaitForSubprocess(pid_t pid) {
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }
   return status;
-}
-
-int ShellExitCode(int wait_status) {
-  return WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 128 + WTERMSIG(wait_status);
-}
-
-absl::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Start(const Options& options) {
-  const std::string path = options.output.empty() ? "/dev/null" : options.output;
-  const Descriptor in(options.input >= 0 ? fcntl(options.input, F_DUPFD_CLOEXEC, 0)
-                                         : open("/dev/null", O_RDONLY | O_CLOEXEC));
-  const Descriptor out(open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
-  if (!in.ok() || !out.ok()) {
-    const int error = errno;
-    return StartError(absl::StrCat("cannot open ", path), error);
-  }
-  const StartedSubprocess child = StartSubprocess({
-      .argv = options.argv,
-      .environment = EnvironmentOf(options),
-      .stdin_fd = in.get(),
-      .stdout_fd = out.get(),
-      .stderr_fd = out.get(),
-      // Ctrl-C must reach only the demo, which then stops its children in order.
-      .group = SubprocessOptions::Group::kNewGroup,
-      .signals = SubprocessOptions::Signals::kResetTermination,
-      .dies_with_parent = true,
-      .uid = options.uid,
-      .net_namespace_fd = options.net_namespace,
-      .wait_for_exec = false,
-  });
-  if (child.error != 0) return StartError("fork", child.error);
-  return std::unique_ptr<ChildProcess>(new ChildProcess(child.pid));
-}
-
-ChildProcess::~ChildProcess() {
-  if (Reap()) return;
-  kill(pid_, SIGKILL);
-  WaitForSubprocess(pid_);
-}
-
-bool ChildProcess::Reap() {
-  if (exit_.has_value()) return true;
-  int status = 0;
-  const pid_t got = waitpid(pid_, &status, WNOHANG);
-  if (got != 0) exit_ = got < 0 ? -1 : ShellExitCode(status);
-  return got != 0;
-}
-
-bool ChildProcess::Running() { return !Reap(); }
-
-void ChildProcess::Signal(int signal) {
-  if (!Reap()) kill(pid_, signal);
-}
-
-std::optional<int> ChildProcess::Wait(std::chrono::milliseconds limit) {
-  const auto deadline = std::chrono::steady_clock::now() + limit;
-  while (!Reap()) {
-    if (std::chrono::steady_clock::now() >= deadline) return std::nullopt;
-    std::this_thread::sleep_for(kReapPoll);
-  }
-  return exit_;
 }
 
 size_t RaiseOwnOpenFilesLimit(size_t wanted) {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/subprocess.h"
+#include "cmd/demo/process.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/find_program.h"
 

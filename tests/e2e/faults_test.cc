@@ -9,8 +9,7 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/demo/demo.h"
-#include "gossip/base/subprocess.h"
+#include "cmd/demo/process.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/host_network.h"
 #include "tests/support/side_by_side.h"

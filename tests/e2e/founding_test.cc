@@ -21,7 +21,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/demo/lab.h"
-#include "gossip/base/subprocess.h"
+#include "cmd/demo/process.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/host_network.h"
 #include "tests/support/json_path.h"

@@ -14,7 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "gossip/base/subprocess.h"
+#include "cmd/demo/process.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/find_program.h"
 #include "tests/support/read_file.h"

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/subprocess.h"
+#include "cmd/demo/process.h"
 
 namespace sotto {
 

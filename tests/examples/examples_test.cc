@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/demo/process.h"
 #include "crypto/pki/authority.h"
-#include "gossip/base/subprocess.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 #include "store/open_store.h"

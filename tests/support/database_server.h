@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/subprocess.h"
+#include "cmd/demo/process.h"
 #include "store/open_store.h"
 #include "store/sql/sql.h"
 #include "tests/support/temp_dir.h"

@@ -16,8 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/demo/demo.h"
-#include "gossip/base/subprocess.h"
+#include "cmd/demo/process.h"
 #include "tests/support/temp_dir.h"
 
 namespace sotto {

@@ -18,9 +18,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/demo/demo.h"
+#include "cmd/demo/process.h"
 #include "gossip/base/check.h"
-#include "gossip/base/subprocess.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/wait.h"

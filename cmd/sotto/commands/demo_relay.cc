@@ -78,7 +78,7 @@ int AwaitAndKillRest(pid_t child, const std::vector<pid_t>& spared,
     if (ended <= 0) usleep(10'000);
   }
   KillDescendants(-1, spared);
-  return ShellExitCode(status);
+  return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
 absl::StatusOr<int> RunRelayProcess(const std::vector<std::string>& command,

@@ -1,4 +1,5 @@
 // Children end with us, and so does the demo's folder, also when we are killed.
+#include "cmd/demo/process.h"
 
 #include <gtest/gtest.h>
 #include <poll.h>
@@ -12,8 +13,6 @@
 #include <iterator>
 #include <string>
 
-#include "cmd/demo/demo.h"
-#include "gossip/base/subprocess.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/wait.h"
