@@ -1,6 +1,6 @@
 """Follows the tutorial from the build files to the clean stop, with the programs of this build.
 
-A script stands in for Bazel. `from_git.py tutorial` follows the same blocks with the real Bazel.
+A script replaces Bazel. `from_git.py tutorial` follows the same blocks with the real Bazel.
 """
 
 import pathlib
