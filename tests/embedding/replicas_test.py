@@ -193,7 +193,8 @@ class ReplicasTest(unittest.TestCase):
         self.network.cut_one_way(1, 0)
         self.network.apply()
         self.launch(0)
-        self.meet(0)
+        wait_for("p0 writes its row", lambda: "discovery_row_written" in self.pods.log("p0"),
+                 details=self.pods.log_tails)
         self.launch_readme_daemon(1)
         wait_for("p1 publishes", lambda: any(self.ticks(1, 1)), details=self.pods.log_tails)
         self.assertEqual(self.pods.stop("p1"), 0)
