@@ -51,7 +51,7 @@ void AddVerb(const CLI::App& verb, const cli::Context& context, ManPage* page) {
   for (const auto& example : context.ExamplesOf(&verb)) {
     page->Paragraph(example.meaning + ":").Lines("$ " + example.command);
   }
-  for (const CLI::App* sub : verb.get_subcommands([](const CLI::App*) { return true; })) {
+  for (const CLI::App* sub : verb.get_subcommands(/*filter=*/nullptr)) {
     AddVerb(*sub, context, page);
   }
 }
@@ -96,7 +96,7 @@ std::string ToolPage() {
       "command line takes precedence.");
   AddOptions(app, &page);
   page.Section("COMMANDS");
-  for (const CLI::App* verb : app.get_subcommands([](const CLI::App*) { return true; })) {
+  for (const CLI::App* verb : app.get_subcommands(/*filter=*/nullptr)) {
     AddVerb(*verb, context, &page);
   }
   page.Section("EXIT STATUS");

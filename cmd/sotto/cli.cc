@@ -24,8 +24,6 @@
 namespace sotto::cli {
 namespace {
 
-bool Any(const CLI::App*) { return true; }
-
 void AddGlobalFlags(Verb& root, GlobalFlags* flags) {
   root.Text("--target", &flags->target, "unix:PATH",
             "Admin socket of sottod (default: admin.socket in the configuration)")
@@ -108,7 +106,8 @@ Complaint UsageComplaint(const CLI::App& verb, const std::string& text) {
 
 std::vector<std::string> CommandNamesOf(const CLI::App& verb) {
   std::vector<std::string> names;
-  for (const CLI::App* sub : verb.get_subcommands(Any)) names.push_back(sub->get_name());
+  for (const CLI::App* sub : verb.get_subcommands(/*filter=*/nullptr))
+    names.push_back(sub->get_name());
   return names;
 }
 
@@ -193,7 +192,7 @@ class Scan {
     if (words_ == 0) {
       first_word_ = word;
       second_word_ = next;
-      for (const CLI::App* sub : verb_->get_subcommands(Any)) {
+      for (const CLI::App* sub : verb_->get_subcommands(/*filter=*/nullptr)) {
         if (sub->get_name() != word) continue;
         verb_ = sub;
         return std::nullopt;
@@ -292,7 +291,7 @@ bool AsksForJson(const std::vector<std::string>& args) {
 // Fails as the verb does that was meant: the first word that is one, though another may be wrong.
 int Fail(const CLI::App& root, Context& context, const std::vector<std::string>& args,
          const Complaint& complaint) {
-  const std::vector<const CLI::App*> verbs = root.get_subcommands(Any);
+  const std::vector<const CLI::App*> verbs = root.get_subcommands(/*filter=*/nullptr);
   const auto meant = std::find_if(args.begin(), args.end(), [&](const std::string& arg) {
     return std::any_of(verbs.begin(), verbs.end(),
                        [&](const CLI::App* verb) { return verb->get_name() == arg; });
@@ -320,7 +319,7 @@ void LimitVariables(CLI::App* app, const CLI::App* verb) {
                                   std::string_view(value).find(':') == std::string_view::npos;
     if (!is_running || is_token_for_switch || is_wait_for_lock) option->envname("");
   }
-  for (CLI::App* sub : app->get_subcommands([](CLI::App*) { return true; })) {
+  for (CLI::App* sub : app->get_subcommands(/*filter=*/nullptr)) {
     LimitVariables(sub, verb);
   }
 }
@@ -328,7 +327,7 @@ void LimitVariables(CLI::App* app, const CLI::App* verb) {
 // With fallthrough, global flags may follow the verb. It is on only during parsing, because newer
 // versions of CLI11 then also list a parent's options as the verb's own.
 void SetFallthrough(CLI::App& app, bool is_on) {
-  for (CLI::App* sub : app.get_subcommands([](CLI::App*) { return true; })) {
+  for (CLI::App* sub : app.get_subcommands(/*filter=*/nullptr)) {
     SetFallthrough(*sub->fallthrough(is_on), is_on);
   }
 }
@@ -356,7 +355,7 @@ void ProtectLiteralWords(CLI::App& root, std::vector<std::string>& words) {
   std::vector<CLI::App*> apps = {&root};
   for (size_t i = 0; i < apps.size(); ++i) {
     for (CLI::Option* option : apps[i]->get_options()) option->transform(unprotect);
-    for (CLI::App* sub : apps[i]->get_subcommands([](CLI::App*) { return true; })) {
+    for (CLI::App* sub : apps[i]->get_subcommands(/*filter=*/nullptr)) {
       apps.push_back(sub);
     }
   }

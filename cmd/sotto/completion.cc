@@ -71,7 +71,7 @@ std::vector<VerbInfo> Walk(const CLI::App& root) {
       verb.files = verb.files || IsFilePlaceholder(name);
     }
     verb.flags.push_back({.names = {"--help"}, .help = "Show help for this command"});
-    const auto subs = app.get_subcommands([](const CLI::App*) { return true; });
+    const auto subs = app.get_subcommands(/*filter=*/nullptr);
     for (const CLI::App* sub : subs)
       verb.verbs.emplace_back(sub->get_name(), sub->get_description());
     all.push_back(std::move(verb));

@@ -97,10 +97,6 @@ bool IsAlternative(const std::string& word, const char* alternatives,
   return std::ranges::any_of(all, [&](const std::string& one) { return prefix + one == word; });
 }
 
-std::vector<const CLI::App*> CommandsBelow(const CLI::App& verb) {
-  return verb.get_subcommands([](const CLI::App*) { return true; });
-}
-
 }  // namespace
 
 std::string SuggestCommand(const CLI::App& verb, const std::string& word, const std::string& next) {
@@ -111,13 +107,13 @@ std::string SuggestCommand(const CLI::App& verb, const std::string& word, const 
     }
   }
   std::vector<std::string> names, nested;
-  for (const CLI::App* sub : CommandsBelow(verb)) {
+  for (const CLI::App* sub : verb.get_subcommands(/*filter=*/nullptr)) {
     names.push_back(sub->get_name());
     for (const char* synonyms : kSynonyms) {
       if (IsAlternative(word, synonyms) && IsAlternative(names.back(), synonyms))
         return PathOf(*sub);
     }
-    for (const CLI::App* inner : CommandsBelow(*sub)) {
+    for (const CLI::App* inner : sub->get_subcommands(/*filter=*/nullptr)) {
       if (inner->get_name() == word) nested.push_back(PathOf(*inner));
     }
   }

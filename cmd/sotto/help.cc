@@ -40,7 +40,7 @@ void AppendRows(const std::string& title, const Rows& rows, std::string* out) {
 
 // The top-level commands are listed in groups.
 void AppendCommands(const CLI::App& app, std::string* out) {
-  const auto commands = app.get_subcommands([](const CLI::App*) { return true; });
+  const auto commands = app.get_subcommands(/*filter=*/nullptr);
   const bool is_grouped = app.get_parent() == nullptr;
   Rows rows;
   for (const CLI::App* command : commands) {
@@ -60,7 +60,7 @@ void AppendCommands(const CLI::App& app, std::string* out) {
 std::vector<Context::Example> ExamplesFor(const CLI::App& app, const Context& context) {
   std::vector<Context::Example> examples = context.ExamplesOf(&app);
   if (!examples.empty()) return examples;
-  for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
+  for (const CLI::App* command : app.get_subcommands(/*filter=*/nullptr)) {
     const std::vector<Context::Example> below = ExamplesFor(*command, context);
     if (!below.empty()) examples.push_back(below.front());
   }
@@ -84,7 +84,7 @@ std::string FlagText(const CLI::Option& option) {
 
 std::string SynopsisOf(const CLI::App& app) {
   std::string usage = PathOf(app);
-  const auto verbs = app.get_subcommands([](const CLI::App*) { return true; });
+  const auto verbs = app.get_subcommands(/*filter=*/nullptr);
   // `sotto lock` has subcommands, and also runs a command.
   const CLI::Option* const program = app.get_option_no_throw("COMMAND");
   if (program != nullptr && !verbs.empty()) return usage + " NAME [options] -- COMMAND...";
