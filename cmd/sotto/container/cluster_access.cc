@@ -14,6 +14,7 @@
 #include "cmd/config/config.h"
 #include "cmd/sotto/commands/setup/token_text.h"
 #include "cmd/sotto/complaint.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
@@ -29,8 +30,8 @@ constexpr char kMemberSecretVariable[] = "SOTTO_MEMBER_SECRET";
 // Removes a byte order mark and decodes UTF-16. Windows PowerShell writes both.
 absl::StatusOr<std::optional<std::string>> DecodeJoinSecret(std::string text,
                                                             const std::string& source) {
-  const absl::StatusOr<SecretBytes> decoded = MeantSecret(
-      {reinterpret_cast<const uint8_t*>(text.data()), text.size()}, SecretForm::kPassword);
+  const absl::StatusOr<SecretBytes> decoded =
+      MeantSecret(internal::BytesOf(text), SecretForm::kPassword);
   WipeText(&text);
   if (!decoded.ok()) return WithContext(decoded.status(), source);
   return std::string(decoded->view().begin(), decoded->view().end());

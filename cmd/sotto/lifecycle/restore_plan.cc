@@ -13,6 +13,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "crypto/pki/certificate.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -94,9 +95,8 @@ std::string Overrides(const ConfigResult& loaded, const SettingValues& wanted,
 
 // A backup holds each file as it was saved, which may be DER or UTF-16.
 absl::StatusOr<std::string> PemOf(const Archive& archive, const std::string& entry) {
-  const std::string& bytes = archive.at(entry);
   const absl::StatusOr<SecretBytes> pem =
-      MeantSecret({reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()}, SecretForm::kPem);
+      MeantSecret(internal::BytesOf(archive.at(entry)), SecretForm::kPem);
   SOTTO_RETURN_IF_ERROR(Judge(entry, pem.status()));
   return std::string(pem->view().begin(), pem->view().end());
 }

@@ -8,6 +8,7 @@
 #include "cmd/agent/keys/revocation/key_labels.pb.h"
 #include "crypto/hkdf.h"
 #include "crypto/sha256.h"
+#include "gossip/base/bytes.h"
 
 namespace sotto {
 namespace {
@@ -18,10 +19,6 @@ constexpr size_t kEnvelopeBytesMax = 8 * 1024;
 // that is merely wrong.
 constexpr int64_t kSerialAheadMaxMs = int64_t{100} * 365 * 86'400'000;
 
-std::span<const uint8_t> AsBytes(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
-}
-
 // Empty if the key's secret is not known.
 SecretBytes LabelMac(KeyId id, const Hash256& body, const LabelSecrets& secrets) {
   const auto secret = secrets.find(id);
@@ -29,7 +26,8 @@ SecretBytes LabelMac(KeyId id, const Hash256& body, const LabelSecrets& secrets)
   SecretBytes mac(kLabelMacBytes);
   const std::string info = absl::StrCat("sotto/1 label ", id.value, " ",
                                         std::string(body.bytes.begin(), body.bytes.end()));
-  if (!HkdfSha256(secret->second->secret().view(), {}, AsBytes(info), mac.mutable_view()).ok())
+  if (!HkdfSha256(secret->second->secret().view(), {}, internal::BytesOf(info), mac.mutable_view())
+           .ok())
     return {};
   return mac;
 }
@@ -70,7 +68,7 @@ KeyLabels ReadEnvelope(std::string_view bytes, const LabelSecrets* secrets) {
     if (!is_first) return {};
     if (secrets != nullptr) {
       const SecretBytes mac = LabelMac(entry->first, hash, *secrets);
-      if (mac.view().empty() || mac != SecretBytes(AsBytes(envelope.macs(i)))) continue;
+      if (mac.view().empty() || mac != SecretBytes(internal::BytesOf(envelope.macs(i)))) continue;
     }
     is_authentic = true;
     entry->second.covers_evictions = read.covers_evictions();
