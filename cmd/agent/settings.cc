@@ -1,8 +1,5 @@
 #include "cmd/agent/settings.h"
 
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -10,6 +7,7 @@
 #include "cmd/agent/findings/setup_advice.h"
 #include "crypto/pki/member_pattern.h"
 #include "crypto/pki/validity.h"
+#include "store/files/file_info.h"
 #include "store/files/secret_source.h"
 #include "store/sql/store_url.h"
 #include "store/tables/local_server.h"
@@ -42,9 +40,7 @@ int ConfiguredSetup(const AgentConfig& config) {
 }
 
 std::optional<uid_t> ServiceOwner(const AgentConfig& config) {
-  struct stat info {};
-  if (geteuid() != 0 || stat(config.node.state_dir.c_str(), &info) != 0) return std::nullopt;
-  return info.st_uid;
+  return FolderOwner(config.node.state_dir);
 }
 
 KekSettings KekSettingsOf(const AgentConfig& config, std::optional<uid_t> also_owner) {
