@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "cmd/agent/agent_admin.h"
 #include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/agent/events/event_feed.h"
@@ -17,6 +16,7 @@
 #include "cmd/server/start_checks.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
@@ -25,12 +25,6 @@
 
 namespace sotto {
 namespace {
-
-std::string JoinEndpoints(const std::vector<Endpoint>& endpoints) {
-  return absl::StrJoin(endpoints, ",", [](std::string* out, const Endpoint& endpoint) {
-    out->append(ToString(endpoint));
-  });
-}
 
 void LogUnflushedTopics(const absl::Status& flushed, DaemonLog& log) {
   if (!absl::IsDeadlineExceeded(flushed)) return;
@@ -235,8 +229,8 @@ void ServerCore::LogReady() {
                    "ready",
                    {{"cluster", config_.node.cluster},
                     {"node", config_.node.name},
-                    {"bound", JoinEndpoints(view->bound)},
-                    {"advertised", JoinEndpoints(view->advertised)},
+                    {"bound", JoinEndpoints(view->bound, ",")},
+                    {"advertised", JoinEndpoints(view->advertised, ",")},
                     {"cipher", std::string(ToString(view->algorithm))},
                     {"key", ToString(view->sealing_key)},
                     {"boot", absl::StrCat(agent_->admin().boot_number())},

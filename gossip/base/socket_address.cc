@@ -8,6 +8,7 @@
 
 #include <cstring>
 
+#include "absl/strings/str_join.h"
 #include "gossip/base/endpoint_text.h"
 
 namespace sotto {
@@ -86,6 +87,12 @@ int BindSocket(int fd, const std::string& path) { return CallWithPath(::bind, fd
 
 std::optional<Endpoint> LocalEndpoint(int fd) { return ReadSocketName(::getsockname, fd); }
 std::optional<Endpoint> PeerEndpoint(int fd) { return ReadSocketName(::getpeername, fd); }
+
+std::string JoinEndpoints(const std::vector<Endpoint>& endpoints, const char* separator) {
+  return absl::StrJoin(endpoints, separator, [](std::string* out, const Endpoint& endpoint) {
+    out->append(ToString(endpoint));
+  });
+}
 
 std::optional<std::vector<InterfaceEntry>> ListInterfaces() {
   ifaddrs* list = nullptr;

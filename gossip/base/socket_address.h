@@ -34,6 +34,8 @@ int BindSocket(int fd, const std::string& path);
 std::optional<Endpoint> LocalEndpoint(int fd);
 std::optional<Endpoint> PeerEndpoint(int fd);
 
+std::string JoinEndpoints(const std::vector<Endpoint>& endpoints, const char* separator);
+
 // One entry of getifaddrs(3): a device or one of its addresses.
 struct InterfaceEntry {
   std::string label;   // "eth0", or "eth0:1" for an alias

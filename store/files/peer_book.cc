@@ -5,25 +5,17 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/protocol/statement.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {
-namespace {
-
-std::string AddressesText(const std::vector<Endpoint>& addresses) {
-  return absl::StrJoin(addresses, ",", [](std::string* out, const Endpoint& address) {
-    out->append(ToString(address));
-  });
-}
-
-}  // namespace
+namespace {}  // namespace
 
 PeerBook::PeerBook(const std::string& folder, std::string_view cluster, std::string_view name)
     : directory_(folder),
@@ -90,8 +82,8 @@ std::string PeerBook::Format() const {
   std::string body = absl::StrCat("cluster ", cluster_, "\nnode ", name_, "\nstate ",
                                   left_ ? "left" : "member", "\n");
   for (const auto& [name, peer] : peers_) {
-    absl::StrAppend(&body, "peer ", name, " ", peer.seen_unix_s, " ", AddressesText(peer.addresses),
-                    "\n");
+    absl::StrAppend(&body, "peer ", name, " ", peer.seen_unix_s, " ",
+                    JoinEndpoints(peer.addresses, ","), "\n");
   }
   return WithChecksum(InfoOf(StateFile::kPeers).header, body);
 }

@@ -26,6 +26,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {
@@ -106,18 +107,12 @@ void AddClockSkew(const NodeView& view, Notes& notes) {
                                             view.clock_skew_s > 0 ? " ahead of" : " behind"));
 }
 
-std::string AdvertisedOf(const NodeView& view) {
-  return absl::StrJoin(view.advertised, ", ", [](std::string* out, const Endpoint& endpoint) {
-    out->append(ToString(endpoint));
-  });
-}
-
 // From the others to this node. While it is isolated nobody is there who could try.
 void AddInbound(const AgentStatus& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.isolated || standing.left || standing.name_conflict) return;
   if (HasLostAddress(s)) return;
-  const std::string address = AdvertisedOf(*s.view);
+  const std::string address = JoinEndpoints(s.view->advertised, ", ");
   if (standing.inbound == Inbound::kNothing) {
     notes.push_back(findings::kNoInboundTraffic.Note(address));
   } else if (standing.inbound == Inbound::kStreamsOnly) {
