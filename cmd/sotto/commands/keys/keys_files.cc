@@ -65,19 +65,24 @@ absl::StatusOr<ClusterKeyRef> GenerateTo(const KeysFilesFlags& flags, const std:
   }
 }
 
+int PrintWrittenKey(Context& context, const ClusterKey& key, const std::string& cluster,
+                    const std::string& file) {
+  const std::string id = ToString(key.id());
+  const json::value envelope =
+      LocalEnvelope("sotto.key/1", {{"id", id},
+                                    {"algorithm", std::string(ToString(key.algorithm()))},
+                                    {"cluster", cluster},
+                                    {"file", file}});
+  return PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
+}
+
 absl::StatusOr<int> GenerateKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "sotto keys generate");
   SOTTO_ASSIGN_OR_RETURN(
       const auto cluster,
       ClusterOf(context, flags.store.cluster, "the key's fingerprint depends on the cluster name"));
   SOTTO_ASSIGN_OR_RETURN(const auto key, GenerateTo(flags, cluster));
-  const std::string id = ToString(key->id());
-  const json::value envelope =
-      LocalEnvelope("sotto.key/1", {{"id", id},
-                                    {"algorithm", std::string(ToString(key->algorithm()))},
-                                    {"cluster", cluster},
-                                    {"file", flags.to}});
-  const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
+  const int exit = PrintWrittenKey(context, *key, cluster, flags.to);
   context.Note("Wrote a key for cluster " + cluster + " to " + flags.to +
                " (mode 0600). For a new cluster, run this on each host: sotto keys import --from " +
                ShellQuote(flags.to) +
@@ -352,13 +357,7 @@ absl::StatusOr<int> ExportKey(Context& context, const KeysFilesFlags& flags) {
   const absl::Status written = WriteKeyFile(flags.to, *text);
   WipeText(&*text);
   if (!written.ok()) return written;
-  const std::string id = ToString(key->id());
-  const json::value envelope =
-      LocalEnvelope("sotto.key/1", {{"id", id},
-                                    {"algorithm", std::string(ToString(key->algorithm()))},
-                                    {"cluster", target.cluster},
-                                    {"file", flags.to}});
-  const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
+  const int exit = PrintWrittenKey(context, *key, target.cluster, flags.to);
   context.Note("Wrote the key of cluster " + target.cluster + " to " + flags.to +
                " (mode 0600). On the new host, run: sotto keys import --from FILE. Then delete the "
                "file on both hosts: shred -u " +
