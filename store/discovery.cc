@@ -13,6 +13,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/data_load.h"
 #include "store/schema.h"
 
@@ -27,9 +28,7 @@ bool IsHostName(std::string_view host) {
   if (host.empty() || host.size() > kHostBytesMax || host.front() == '-' || host.front() == '.') {
     return false;
   }
-  const bool sound = std::all_of(host.begin(), host.end(), [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '.';
-  });
+  const bool sound = IsAlphanumericOr(host, "-.");
   // "10.0.3" and "1234" are addresses to some resolvers, and mistakes to everybody.
   const std::string_view last = host.substr(host.rfind('.') + 1);
   return sound && std::any_of(last.begin(), last.end(), [](char c) {

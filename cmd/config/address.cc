@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <optional>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 
 namespace sotto {
 namespace {
@@ -26,9 +26,7 @@ absl::Status Invalid(std::string_view text, std::string_view why) {
 bool IsHostName(std::string_view host) {
   if (host.empty() || host.size() > kHostBytesMax || host.front() == '.') return false;
   if (host.front() == '-') return false;
-  return std::all_of(host.begin(), host.end(), [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '.' || c == '-' || c == '_';
-  });
+  return IsAlphanumericOr(host, ".-_");
 }
 
 // "10.0.0" or "300.1.1.1": digits and dots alone are meant as an address and are none.

@@ -1,6 +1,5 @@
 #include "cmd/web/accounts.h"
 
-#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <memory>
@@ -38,9 +37,7 @@ bool IsPasswordHash(std::string_view text) {
       !absl::ascii_isdigit(static_cast<unsigned char>(text[5])) || text[6] != '$')
     return false;
   return BcryptCost(text) >= kBcryptCostMin && BcryptCost(text) <= kBcryptCostMax &&
-         std::all_of(text.begin() + kSaltOffset, text.end(), [](unsigned char c) {
-           return absl::ascii_isalnum(c) || c == '.' || c == '/';
-         });
+         IsAlphanumericOr(text.substr(kSaltOffset), "./");
 }
 
 int BcryptCost(std::string_view hash) { return (hash[4] - '0') * 10 + (hash[5] - '0'); }

@@ -1,12 +1,14 @@
-// Formats bytes and counts for messages, names and files.
+// Formats bytes and counts for messages, names and files, and scans text.
 #ifndef SOTTO_GOSSIP_BASE_TEXT_H_
 #define SOTTO_GOSSIP_BASE_TEXT_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 
 namespace sotto {
@@ -19,6 +21,13 @@ inline std::string Hex(std::span<const uint8_t> bytes) {
 // "1 member", "2 members".
 inline std::string Plural(uint64_t count, std::string_view noun) {
   return std::to_string(count) + " " + std::string(noun) + (count == 1 ? "" : "s");
+}
+
+// Whether each character is an ASCII letter, a digit or one of `others`. True for empty text.
+inline bool IsAlphanumericOr(std::string_view text, std::string_view others) {
+  return std::ranges::all_of(text, [others](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || others.find(c) != others.npos;
+  });
 }
 
 }  // namespace sotto

@@ -12,6 +12,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "gossip/state/error_text_internal.h"
 
 namespace sotto {
@@ -42,13 +43,6 @@ template <typename... Parts>
 absl::Status InvalidService(const Parts&... parts) {
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kServiceInvalid,
                     absl::StrCat(parts...));
-}
-
-bool IsAlphanumericOr(std::string_view text, std::string_view others) {
-  return std::ranges::all_of(text, [others](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
-           others.find(c) != std::string_view::npos;
-  });
 }
 
 bool IsServiceWord(std::string_view text, size_t bytes_max, std::string_view others) {

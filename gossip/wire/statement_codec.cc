@@ -4,7 +4,6 @@
 #include <cstring>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/sha256.h"
@@ -14,6 +13,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "gossip/wire/wire.h"
 #include "gossip/wire/wire.pb.h"
 
@@ -292,10 +292,7 @@ wire::StatementBody EncodeBody(const UnverifiedStatement& parsed) {
 }  // namespace
 
 bool IsValidSoftware(std::string_view text) {
-  return text.size() <= kSoftwareBytesMax && std::all_of(text.begin(), text.end(), [](char c) {
-           return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '.' || c == '+' ||
-                  c == '-' || c == '~';
-         });
+  return text.size() <= kSoftwareBytesMax && IsAlphanumericOr(text, ".+-~");
 }
 
 std::string_view ToString(StatementKind kind) {

@@ -14,12 +14,12 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
@@ -48,11 +48,6 @@ absl::Status Invalid(std::string_view why) {
                    "; expected file:/path, folder:/path, credential:NAME or env:NAME"));
 }
 
-bool IsAlphanumericOr(std::string_view more, std::string_view name) {
-  return std::ranges::all_of(
-      name, [more](char c) { return absl::ascii_isalnum(c) || more.find(c) != more.npos; });
-}
-
 // A second source behind a separator. A path may hold such bytes, though no sane one does.
 bool NamesTwo(std::string_view text) {
   for (const Form& form : kForms) {
@@ -75,13 +70,13 @@ absl::Status CheckName(const KekSource& source) {
     case Kind::kFolder:
       return LooksLikeSecret(name) ? Invalid("has a key in place of the path") : absl::OkStatus();
     case Kind::kCredential:
-      if (name.front() == '.' || name.size() > 255 || !IsAlphanumericOr("._-@:", name)) {
+      if (name.front() == '.' || name.size() > 255 || !IsAlphanumericOr(name, "._-@:")) {
         return Invalid(
             "has an invalid credential name (use letters, digits, \".\", \"_\" and \"-\")");
       }
       return absl::OkStatus();
     case Kind::kEnvironment:
-      if ((name.front() >= '0' && name.front() <= '9') || !IsAlphanumericOr("_", name)) {
+      if ((name.front() >= '0' && name.front() <= '9') || !IsAlphanumericOr(name, "_")) {
         return Invalid("has an invalid variable name (use letters, digits and \"_\")");
       }
       if (name.starts_with("SOTTO_") && name.find("__") != std::string_view::npos) {

@@ -21,6 +21,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 #include "store/files/typed_path.h"
@@ -54,9 +55,7 @@ absl::StatusOr<Source> ParseSource(std::string_view text) {
     }
     if (LooksLikeSecret(name)) break;
     if (kind == "file") return Source{kind, name};
-    const bool is_word = std::all_of(name.begin(), name.end(), [kind](unsigned char c) {
-      return absl::ascii_isalnum(c) || c == '_' || (kind == "credential" && (c == '.' || c == '-'));
-    });
+    const bool is_word = IsAlphanumericOr(name, kind == "credential" ? "_.-" : "_");
     if (!is_word || name.size() > kNameBytesMax || name == "." || name == "..") {
       return InvalidSource(kind == "env" ? "invalid environment variable name"
                                          : "invalid credential name");

@@ -16,6 +16,7 @@
 #include "absl/strings/str_join.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "gossip/base/url_text.h"
 #include "store/sql/store_url_parameters.h"
 
@@ -173,9 +174,7 @@ class ServerUrl {
     } else {
       host.name = std::string(text.substr(0, text.find(':')));
       text.remove_prefix(host.name.size());
-      const bool is_name = std::all_of(host.name.begin(), host.name.end(), [](unsigned char c) {
-        return absl::ascii_isalnum(c) || c == '.' || c == '-' || c == '_';
-      });
+      const bool is_name = IsAlphanumericOr(host.name, ".-_");
       if (!is_name) return Invalid("the host is not a valid host name or IP address");
       if (host.name.empty()) return Invalid("a host name is empty");
     }

@@ -9,6 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "gossip/base/text.h"
 #include "store/sql/store_url.h"
 
 namespace sotto {
@@ -21,18 +22,12 @@ bool Has(std::string_view text, std::string_view part) {
   return text.find(part) != std::string_view::npos;
 }
 
-bool IsPlain(std::string_view text, std::string_view more) {
-  return std::all_of(text.begin(), text.end(), [more](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || more.find(c) != more.npos;
-  });
-}
-
 // A name and port, an address in brackets; what looks like a port and is none may be a password.
 bool IsHost(std::string_view text) {
   const size_t colon = text.ends_with(']') ? text.npos : text.rfind(':');
   const std::string_view name = text.substr(0, colon);
   const bool is_v6 = name.starts_with('[') && name.ends_with(']');
-  if (!IsPlain(name, is_v6 ? "[]:" : ".-_")) return false;
+  if (!IsAlphanumericOr(name, is_v6 ? "[]:" : ".-_")) return false;
   if (colon == text.npos) return true;
   const std::string_view port = text.substr(colon + 1);
   unsigned number = 0;
@@ -58,7 +53,7 @@ struct Parts {
 Parts Split(std::string_view url) {
   Parts out;
   const size_t end = url.find("://");
-  if (end == url.npos || !IsPlain(url.substr(0, end), "+")) return out;
+  if (end == url.npos || !IsAlphanumericOr(url.substr(0, end), "+")) return out;
   out.scheme = url.substr(0, end + 3);
   const std::string_view all = url.substr(end + 3);
   const size_t mark = all.find_first_of("?#");
@@ -86,7 +81,7 @@ std::string AnyServer(std::string_view scheme) {
 // The same server and database, and of the parameters those that can stay.
 std::string FixServer(const Parts& parts) {
   const std::string_view user = parts.before.substr(0, parts.before.find(':'));
-  const bool has_name = IsPlain(user, "._-") && user.size() <= kNameBytesMax;
+  const bool has_name = IsAlphanumericOr(user, "._-") && user.size() <= kNameBytesMax;
   std::string url = absl::StrCat(std::string(parts.scheme), has_name ? std::string(user) : "user",
                                  parts.before.empty() ? "" : "@", std::string(parts.hosts), "/",
                                  std::string(parts.database));

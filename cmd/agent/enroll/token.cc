@@ -13,6 +13,7 @@
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/text.h"
 #include "gossip/base/utf16.h"
 
 namespace sotto {
@@ -141,11 +142,8 @@ std::string TokenIdOfHash(std::string_view secret_hash) {
 
 bool IsTokenDnsName(std::string_view text) {
   const absl::StatusOr<HostPort> parts = SplitHostPort(text);
-  const auto is_allowed = [](char c) {
-    return absl::ascii_isalnum(static_cast<uint8_t>(c)) || c == '.' || c == '-' || c == '_';
-  };
   return text.size() <= kDnsNameBytesMax && parts.ok() && parts->port != 0 &&
-         !parts->host.empty() && std::all_of(parts->host.begin(), parts->host.end(), is_allowed);
+         !parts->host.empty() && IsAlphanumericOr(parts->host, ".-_");
 }
 
 std::string ToString(const InviteToken& token) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/config/schema.h"
@@ -10,6 +9,7 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/typed_path.h"
 
 namespace sotto {
@@ -57,14 +57,10 @@ absl::Status CheckHttpOptions(const ServiceCheck& check) {
     if (status >= 200 && status <= 599) continue;
     return InvalidService(absl::StrCat("check.statuses has ", status, "; expected 200 to 599"));
   }
-  const auto fits_name = [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_';
-  };
   const auto fits_value = [](char c) { return c >= ' ' && c <= '~'; };
   size_t bytes = 0;
   for (const auto& [name, value] : check.headers) {
-    if (name.empty() || !std::ranges::all_of(name, fits_name) ||
-        !std::ranges::all_of(value, fits_value)) {
+    if (name.empty() || !IsAlphanumericOr(name, "-_") || !std::ranges::all_of(value, fits_value)) {
       return InvalidService(
           "check.headers needs names of letters, digits, - and _, and values of printable ASCII");
     }
@@ -90,12 +86,9 @@ absl::Status CheckTlsOptions(const ServiceCheck& check) {
       (ca.front() != '/' || ca.size() > kPathBytesMax || ca.find('\0') != std::string::npos)) {
     return InvalidService("check.tls_ca must be the absolute path of a PEM file");
   }
-  const auto fits_name = [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '-' || c == '_' || c == '.';
-  };
   // OpenSSL would take a leading dot as a wildcard.
   if (name.size() > kServerNameBytesMax || name.starts_with('.') ||
-      !std::ranges::all_of(name, fits_name)) {
+      !IsAlphanumericOr(name, "-_.")) {
     return InvalidService("check.tls_server_name must be a host name, such as shop.example.com");
   }
   return absl::OkStatus();

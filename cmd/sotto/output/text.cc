@@ -68,11 +68,7 @@ std::string ListItem(std::string_view text) {
 }
 
 std::string ShellQuote(std::string_view text) {
-  const bool plain = !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("-_./:=@%+,").find(c) != std::string_view::npos;
-  });
-  if (plain) return std::string(text);
+  if (!text.empty() && IsAlphanumericOr(text, "-_./:=@%+,")) return std::string(text);
   return "'" + absl::StrReplaceAll(std::string(text), {{"'", "'\\''"}}) + "'";
 }
 
