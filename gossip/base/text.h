@@ -30,6 +30,20 @@ inline bool IsAlphanumericOr(std::string_view text, std::string_view others) {
   });
 }
 
+// Removes `prefix` from the text. Returns false if the text does not start with it.
+inline bool TakePrefix(std::string_view* text, std::string_view prefix) {
+  if (!text->starts_with(prefix)) return false;
+  text->remove_prefix(prefix.size());
+  return true;
+}
+
+// Returns the text before the first `separator`, or all of it. Removes that part and the separator.
+inline std::string_view TakeUntil(std::string_view* text, char separator) {
+  const std::string_view part = text->substr(0, text->find(separator));
+  text->remove_prefix(std::min(text->size(), part.size() + 1));
+  return part;
+}
+
 }  // namespace sotto
 
 #endif  // SOTTO_GOSSIP_BASE_TEXT_H_

@@ -11,6 +11,7 @@
 #include "crypto/pki/pem_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "gossip/base/utf16.h"
 
 namespace sotto {
@@ -60,12 +61,6 @@ absl::StatusOr<SecretBytes> FromUtf16(const Utf16Text& typed) {
 
 // ---- what does not belong to the secret ---------------------------------------------------------
 
-bool TakeFront(std::string_view* text, std::string_view part) {
-  if (!text->starts_with(part)) return false;
-  text->remove_prefix(part.size());
-  return true;
-}
-
 bool TakeBack(std::string_view* text, std::string_view part) {
   if (!text->ends_with(part)) return false;
   text->remove_suffix(part.size());
@@ -85,8 +80,8 @@ std::string_view WithoutBlanks(std::string_view text) {
       text.remove_prefix(1);
     } else if (absl::ascii_isspace(static_cast<unsigned char>(text.back()))) {
       text.remove_suffix(1);
-    } else if (!TakeFront(&text, kNoBreakSpace) && !TakeFront(&text, kZeroWidthSpace) &&
-               !TakeFront(&text, kUtf8Mark) && !TakeBack(&text, kNoBreakSpace) &&
+    } else if (!TakePrefix(&text, kNoBreakSpace) && !TakePrefix(&text, kZeroWidthSpace) &&
+               !TakePrefix(&text, kUtf8Mark) && !TakeBack(&text, kNoBreakSpace) &&
                !TakeBack(&text, kZeroWidthSpace) && !TakeBack(&text, kUtf8Mark) &&
                !TakeBack(&text, kEndOfFile)) {
       return text;
@@ -142,7 +137,7 @@ std::string_view TakeLine(std::string_view* text, bool is_spelled_out) {
                 is_spelled_out ? std::min(text->find("\\n"), text->find("\\r\\n")) : text->size()});
   const std::string_view line = text->substr(0, size);
   text->remove_prefix(size);
-  if (!TakeFront(text, "\r\n") && !TakeFront(text, "\\r\\n") && !TakeFront(text, "\\n")) {
+  if (!TakePrefix(text, "\r\n") && !TakePrefix(text, "\\r\\n") && !TakePrefix(text, "\\n")) {
     text->remove_prefix(std::min<size_t>(text->size(), 1));
   }
   return line;
@@ -231,7 +226,7 @@ SecretBytes PemOfDer(std::string_view der, std::string_view label) {
 }
 
 SecretBytes Clean(std::string_view text, SecretForm form) {
-  TakeFront(&text, kUtf8Mark);
+  TakePrefix(&text, kUtf8Mark);
   switch (form) {
     case SecretForm::kPem:
       return CleanPem(text);

@@ -41,20 +41,6 @@ absl::Status InvalidUrl(std::string_view url, std::string_view why) {
       absl::StrCat("store.url \"", shown, "\": ", std::string(is_hidden ? kPasswordPlace : why)));
 }
 
-bool TakePrefix(std::string_view* text, std::string_view prefix) {
-  if (!text->starts_with(prefix)) return false;
-  text->remove_prefix(prefix.size());
-  return true;
-}
-
-// What stands before `mark`, which is taken off with it; all of the text where there is none.
-std::string_view TakeUntil(std::string_view* text, char mark) {
-  const size_t at = text->find(mark);
-  const std::string_view head = text->substr(0, at);
-  *text = at == std::string_view::npos ? std::string_view() : text->substr(at + 1);
-  return head;
-}
-
 // Whether "password=" occurs anywhere but in the name of a parameter.
 bool HasStrayPassword(std::string_view url) {
   const std::string lower = absl::AsciiStrToLower(std::string(url));

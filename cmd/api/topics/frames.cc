@@ -9,6 +9,7 @@
 #include "cmd/api/request_parser.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "gossip/protocol/bus/topic.h"
 
 namespace sotto::api {
@@ -24,13 +25,6 @@ std::optional<uint64_t> ParseLength(std::string_view text) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), length);
   if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
   return length;
-}
-
-// Removes the text up to the first `separator`, and that separator.
-std::string_view TakeUntil(char separator, std::string_view* text) {
-  const std::string_view part = text->substr(0, text->find(separator));
-  text->remove_prefix(std::min(text->size(), part.size() + 1));
-  return part;
 }
 
 absl::Status BadFrame() {
@@ -63,7 +57,7 @@ absl::StatusOr<std::vector<std::string_view>> ParseBatch(std::string_view batch)
     if (payloads.size() == kPublishMessagesMax) {
       return BadRequest(absl::StrCat("the batch has more than ", kPublishMessagesMax, " messages"));
     }
-    const std::optional<uint64_t> length = ParseLength(TakeUntil('\n', &batch));
+    const std::optional<uint64_t> length = ParseLength(TakeUntil(&batch, '\n'));
     if (length) SOTTO_RETURN_IF_ERROR(CheckMessageSize(*length));
     if (!length || *length >= batch.size() || batch[*length] != '\n') {
       return BadRequest(absl::StrCat("message ", payloads.size() + 1,
@@ -102,14 +96,14 @@ absl::Status TopicFrameReader::Feed(std::string_view bytes,
   std::string_view unread = unread_;
   while (true) {
     std::string_view rest = unread;
-    std::string_view line = TakeUntil('\n', &rest);
+    std::string_view line = TakeUntil(&rest, '\n');
     if (line.size() > kFrameLineBytesMax) return BadFrame();
     if (line.size() == unread.size()) break;  // the line is incomplete
-    const std::string_view kind = TakeUntil(' ', &line);
-    const std::string_view from = TakeUntil(' ', &line);
+    const std::string_view kind = TakeUntil(&line, ' ');
+    const std::string_view from = TakeUntil(&line, ' ');
     if (kind == "message") {
       const bool has_topic = line.find(' ') != std::string_view::npos;
-      const std::string_view topic = has_topic ? TakeUntil(' ', &line) : std::string_view();
+      const std::string_view topic = has_topic ? TakeUntil(&line, ' ') : std::string_view();
       if (has_topic && !IsValidTopic(topic)) return BadFrame();
       const std::optional<uint64_t> length = ParseLength(line);
       if (!length || *length > kTopicMessageBytesMax) return BadFrame();
