@@ -102,6 +102,11 @@ absl::Status OpenError(const std::string& path, int error) {
                                  error == EACCES ? ReadOnlyMountAdvice(path) : ""));
 }
 
+absl::Status FileTooLong(const std::string& path, size_t bytes_max) {
+  return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
+                    absl::StrCat(path, ": the file is larger than ", bytes_max, " bytes"));
+}
+
 bool IsTrustedOwner(uid_t owner, const FileRules& rules) {
   return owner == 0 || owner == geteuid() || owner == rules.also_owner;
 }

@@ -22,6 +22,7 @@ std::string ModeText(mode_t mode);
 std::string ReadOnlyMountAdvice(const std::string& path);
 // Why `path` could not be opened, by the errno.
 absl::Status OpenError(const std::string& path, int error);
+absl::Status FileTooLong(const std::string& path, size_t bytes_max);
 
 // Root, this user, or the one whom the rules name.
 bool IsTrustedOwner(uid_t owner, const FileRules& rules);

@@ -44,11 +44,6 @@ absl::StatusOr<Descriptor> OpenPlain(const std::string& path, struct stat* info)
   return fd;
 }
 
-absl::Status TooLong(const std::string& path, size_t bytes_max) {
-  return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
-                    absl::StrCat(path, ": the file is larger than ", bytes_max, " bytes"));
-}
-
 // Reads up to `space`.size() bytes; fewer only at the end of the file.
 absl::StatusOr<size_t> ReadAll(int fd, const std::string& path, std::span<uint8_t> space) {
   size_t have = 0;
@@ -72,7 +67,7 @@ absl::StatusOr<std::optional<SecretBytes>> ReadAtRest(const std::string& path,
   struct stat after {};
   SOTTO_ASSIGN_OR_RETURN(const Descriptor fd, OpenSecret(path, rules, OpenFor::kReading, &before));
   if (before.st_size < 0 || static_cast<uint64_t>(before.st_size) > rules.bytes_max) {
-    return TooLong(path, rules.bytes_max);
+    return FileTooLong(path, rules.bytes_max);
   }
   // One byte more than it claims: a file that grows under our hands is noticed.
   SecretBytes space(static_cast<size_t>(before.st_size) + 1);
@@ -180,7 +175,7 @@ absl::StatusOr<std::string> ReadPlainFile(const std::string& path, size_t bytes_
   while (true) {
     SOTTO_ASSIGN_OR_RETURN(const size_t have, ReadAll(fd.get(), path, chunk));
     text.append(chunk.begin(), chunk.begin() + static_cast<std::ptrdiff_t>(have));
-    if (text.size() > bytes_max) return TooLong(path, bytes_max);
+    if (text.size() > bytes_max) return FileTooLong(path, bytes_max);
     if (have < chunk.size()) return text;
   }
 }

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/file_judge.h"
 
 namespace sotto {
 namespace {
@@ -64,10 +65,7 @@ absl::StatusOr<std::string> SnapshotSqlite(const std::string& path, size_t bytes
     return CodedError(absl::StatusCode::kNotFound, codes::kDbMissing,
                       path + ": the database file does not exist");
   }
-  if (static_cast<uint64_t>(info.st_size) > bytes_max) {
-    return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
-                      absl::StrCat(path, ": the file is larger than ", bytes_max, " bytes"));
-  }
+  if (static_cast<uint64_t>(info.st_size) > bytes_max) return FileTooLong(path, bytes_max);
   // A read-only connection would leave journal files behind when no other connection is open.
   const SnapshotHandle source = Open(path, SQLITE_OPEN_READWRITE);
   const SnapshotHandle copy = Open(":memory:", SQLITE_OPEN_READWRITE);

@@ -16,6 +16,7 @@
 #include "cmd/config/own_address.h"
 #include "cmd/sotto/complaint.h"
 #include "gossip/base/coded_error.h"
+#include "store/files/file_judge.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 
@@ -37,11 +38,6 @@ constexpr char kUnreadableFix[] = "Run the command with sudo.";
 
 bool IsUnreadable(const std::string& path) {
   return access(path.c_str(), R_OK) != 0 && errno == EACCES;
-}
-
-absl::Status FileTooLong(const std::string& name, size_t bytes_max) {
-  return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
-                    absl::StrCat(name, ": the file is larger than ", bytes_max, " bytes"));
 }
 
 absl::StatusOr<std::string> ReadToEnd(std::istream& in, const std::string& name, size_t bytes_max) {
