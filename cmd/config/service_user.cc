@@ -1,7 +1,6 @@
 #include "cmd/config/service_user.h"
 
 #include <grp.h>
-#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,29 +8,16 @@
 #include <optional>
 
 #include "gossip/base/check.h"
+#include "store/files/file_info.h"
 
 namespace sotto {
 namespace {
 
 constexpr size_t kGroupsMax = 1024;
 
-struct Account {
-  std::string name;
-  gid_t group = 0;
-};
-
-std::optional<Account> FindAccount(uid_t user) {
-  std::vector<char> space(16 * 1024);
-  passwd entry{};
-  passwd* found = nullptr;
-  getpwuid_r(user, &entry, space.data(), space.size(), &found);
-  if (found == nullptr) return std::nullopt;
-  return Account{found->pw_name, found->pw_gid};
-}
-
 // Returns the groups of the directory's owner, with the primary group first.
 std::vector<gid_t> GroupsOf(const struct stat& folder) {
-  const std::optional<Account> account = FindAccount(folder.st_uid);
+  const std::optional<UserAccount> account = FindAccount(folder.st_uid);
   if (!account.has_value()) return {folder.st_gid};
   std::vector<gid_t> groups(kGroupsMax);
   int count = static_cast<int>(groups.size());
@@ -45,7 +31,7 @@ std::vector<gid_t> GroupsOf(const struct stat& folder) {
 }  // namespace
 
 std::string UserName(uid_t user) {
-  const std::optional<Account> account = FindAccount(user);
+  const std::optional<UserAccount> account = FindAccount(user);
   return account.has_value() ? account->name : std::to_string(user);
 }
 

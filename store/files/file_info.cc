@@ -1,7 +1,10 @@
 #include "store/files/file_info.h"
 
+#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 
@@ -11,6 +14,15 @@ std::optional<uid_t> FolderOwner(const std::string& folder) {
   struct stat info {};
   if (geteuid() != 0 || stat(folder.c_str(), &info) != 0) return std::nullopt;
   return info.st_uid;
+}
+
+std::optional<UserAccount> FindAccount(uid_t user) {
+  std::vector<char> space(16 * 1024);
+  passwd entry{};
+  passwd* found = nullptr;
+  getpwuid_r(user, &entry, space.data(), space.size(), &found);
+  if (found == nullptr) return std::nullopt;
+  return UserAccount{found->pw_name, found->pw_gid};
 }
 
 bool FileExists(const std::string& path) {

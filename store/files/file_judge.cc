@@ -3,7 +3,6 @@
 #include <grp.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
-#include <pwd.h>
 #include <string.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
@@ -19,6 +18,7 @@
 #include "absl/strings/str_format.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "store/files/file_info.h"
 
 namespace sotto {
 namespace {
@@ -33,14 +33,11 @@ bool IsOurGroup(gid_t group, const FileRules& rules) {
   groups.resize(static_cast<size_t>(std::max(own, 0)));
   if (std::find(groups.begin(), groups.end(), group) != groups.end()) return true;
   if (!rules.also_owner.has_value()) return false;
-  std::vector<char> space(16 * 1024);
-  passwd entry{};
-  passwd* found = nullptr;
-  getpwuid_r(*rules.also_owner, &entry, space.data(), space.size(), &found);
-  if (found == nullptr) return false;
+  const std::optional<UserAccount> account = FindAccount(*rules.also_owner);
+  if (!account.has_value()) return false;
   groups.resize(1024);
   int count = static_cast<int>(groups.size());
-  if (getgrouplist(found->pw_name, found->pw_gid, groups.data(), &count) < 0) return false;
+  if (getgrouplist(account->name.c_str(), account->group, groups.data(), &count) < 0) return false;
   groups.resize(static_cast<size_t>(count));
   return std::find(groups.begin(), groups.end(), group) != groups.end();
 }

@@ -1,7 +1,6 @@
 #include "store/sql/store_url.h"
 
 #include <arpa/inet.h>
-#include <pwd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,6 +17,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
 #include "gossip/base/url_text.h"
+#include "store/files/file_info.h"
 #include "store/sql/store_url_parameters.h"
 
 namespace sotto {
@@ -67,14 +67,6 @@ std::optional<uint16_t> ParsePort(std::string_view text) {
     return std::nullopt;
   }
   return port;
-}
-
-std::string OwnUserName() {
-  std::vector<char> space(16 * 1024);
-  passwd entry{};
-  passwd* found = nullptr;
-  getpwuid_r(geteuid(), &entry, space.data(), space.size(), &found);
-  return found == nullptr ? "" : found->pw_name;
 }
 
 // What libpq takes for target_session_attrs.
@@ -295,7 +287,7 @@ class ServerUrl {
     if (out_.hosts.empty() && out_.socket.empty()) {
       return Invalid(absl::StrCat("the host is missing; ", Form()));
     }
-    if (out_.user.empty()) out_.user = OwnUserName();
+    if (out_.user.empty()) out_.user = FindAccount(geteuid()).value_or(UserAccount()).name;
     if (out_.user.empty()) {
       return Invalid(
           "the user name is missing, and the uid of this process has no name to use instead");
