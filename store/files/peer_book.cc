@@ -15,7 +15,6 @@
 #include "store/files/state_directory.h"
 
 namespace sotto {
-namespace {}  // namespace
 
 PeerBook::PeerBook(const std::string& folder, std::string_view cluster, std::string_view name)
     : directory_(folder),
