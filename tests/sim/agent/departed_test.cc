@@ -131,7 +131,8 @@ TEST(DepartedReplicas, CountAgainWhenTheyReturnAndCrash) {
     StopCleanly(d);
     StartHost(world, d);
     Wait(world, 2);
-    EXPECT_EQ(RotateAndWait(world, a), KeyOf(d));
+    const KeyId rotated = RotateAndWait(world, a);
+    EXPECT_EQ(KeyOf(d), rotated);
     d.node = nullptr;
     Wait(world, 30);
     EXPECT_THAT(ListedAsDown(a), ElementsAre(d.name));
