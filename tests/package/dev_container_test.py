@@ -6,6 +6,7 @@ The checkout has the real scripts and one small test. SOTTO_PODMAN_DIRECTORY kee
 import os
 import pty
 import pwd
+import select
 import shutil
 import signal
 import subprocess
@@ -17,6 +18,7 @@ from pathlib import Path
 from debian_host import proxy, run
 from debian_root import cached_base
 from source_tree import ROOT
+from waiting import wait_for
 
 OWNER = pwd.getpwnam("nobody")
 BASE = "localhost/sotto-base:12"
@@ -31,6 +33,13 @@ import http.server as h
 server = h.HTTPServer(("127.0.0.1", 0), h.SimpleHTTPRequestHandler)
 print(server.server_port, flush=True)
 server.handle_request()
+"""
+SLEEPER = """\
+import os, signal, time
+signal.signal(signal.SIGINT, signal.SIG_DFL)
+signal.signal(signal.SIGUSR1, lambda *_: os.write(1, b"heard"))
+os.write(1, b"up\\n")
+time.sleep(600)
 """
 
 
@@ -89,8 +98,12 @@ class Rootful(unittest.TestCase):
 
     def test_signals_go_in_and_the_exit_code_comes_out(self):
         for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
-            shell = self.start("bash", "-c", f"trap 'exit 7' {number}; (echo up; exec sleep 600)")
+            script = f"trap '' USR1; trap 'exit 7' {number}; python3 -c \"$0\""
+            shell = self.start("bash", "-c", script, SLEEPER)
             self.assertEqual(shell.stdout.readline(), "up\n")
+            # Podman begins to forward signals only after the start. Until then it ignores SIGUSR1.
+            wait_for("a signal arrives", lambda: shell.send_signal(signal.SIGUSR1)
+                     or select.select([shell.stdout], [], [], 0.1)[0])
             shell.send_signal(number)
             self.assertEqual(shell.wait(60), 7)
 
