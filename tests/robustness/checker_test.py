@@ -238,34 +238,6 @@ class CheckerTest(unittest.TestCase):
         for plant in healed(NOW - 5), together(healed(NOW - 15), closed):
             self.assertEqual(reported(plant), {"dead_backends_are_not_served"})
 
-    def test_only_a_new_instance_may_end_a_stale_one_before_its_member_is_confirmed(self):
-        def before_now(**fields):
-            return lambda records: [
-                dataclasses.replace(record, **fields)
-                if isinstance(record, Lookup) and record.at < NOW else record for record in records]
-
-        def returned(at):
-            links = {("h3", other) for other in BUT_H3}
-            return add(Block(EVERY_MACHINE, 50, links, Traffic.GOSSIP, at))
-
-        def omitted_later(records):
-            return [dataclasses.replace(record, served=BUT_H3)
-                    if isinstance(record, Lookup) and record.at == NOW + 2 else record
-                    for record in records]
-
-        h4_is_new = together(before_now(served=BUT_H4, served_by_tag=by_tag(BUT_H4)),
-                             add(Period("h4", 0, State.DRAIN_PENDING, NOW)))
-        causes = [returned(NOW - 5), before_now(stale={"h3"}), h4_is_new]
-        self.assertEqual(reported(OMITS_H3, *causes), set())
-        wrong = {"healthy_backends_are_served"}
-        for two in itertools.combinations(causes, 2):
-            self.assertEqual(reported(OMITS_H3, *two), wrong)
-        self.assertEqual(reported(omitted_later, *causes), wrong)
-        self.assertEqual(reported(OMITS_H3, returned(NOW - 18), *causes[1:]), wrong)
-        for other in (blocked({"h3"}, Traffic.TCP), change(Lookup, "h0", stale={"h4"}),
-                      change(Lookup, "h0", dead={f"h{number}" for number in range(5, 10)})):
-            self.assertEqual(reported(OMITS_H3, *causes, other), wrong)
-
     def test_only_a_node_that_was_cut_off_while_it_started_may_stay_unready(self):
         silent = change(Lookup, "h0", END, served=set(), served_by_tag={})
         cut_off = blocked({"h0"}, Traffic.GOSSIP, at=NOW)
@@ -350,22 +322,6 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(reported(NO_LOCKS, down, wiped, named_again), {"locks_are_granted"})
         votes_again = add(VoterView("h2", 62, {"h2": "voting"}))
         self.assertEqual(reported(NO_LOCKS, down, wiped, votes_again), {"locks_are_granted"})
-
-    def test_a_voter_change_allows_one_more_handover_across_sites(self):
-        def after(seconds, *plants):
-            def pause(records):
-                return [record for record in records if not (
-                    isinstance(record, Lease) and record.lock == "h3"
-                    and 40 < record.at < 40 + seconds)]
-
-            return reported(pause, *plants, round_trip_s=0.6)
-
-        voter_change = add(VoterChange("h1", 44, 58, {"h0", "h1", "h2"}, True))
-        self.assertEqual(after(21), {"locks_are_granted"})
-        self.assertEqual(after(21, voter_change), set())
-        self.assertEqual(after(24, voter_change), {"locks_are_granted"})
-        too_late = add(VoterChange("h1", 55, 58, {"h0", "h1", "h2"}, True))
-        self.assertEqual(after(21, too_late), {"locks_are_granted"})
 
     def test_a_failed_voter_change_counts_only_if_it_took_effect(self):
         failed = together(NO_LOCKS, SHARED_TAG_LOST, add(VoterChange("h0", 9, 9, {"h4"}, False)))

@@ -172,12 +172,9 @@ class Clients:
 
         deployment, machine, start = self._deployment, self._machine, self._history.now()
         rows = machine.api("members")
-        stale = {peer.id for peer in deployment.machines_at(
-            one["address"] for one in machine.api("services?name=web") if one["reason"] == "stale")}
         alive, untagged, tagged = listed("alive"), served(""), {tag: served(tag) for tag in TAGS}
         self._history.add(Lookup(machine.id, start, self._history.now(), alive, untagged, tagged,
-                                 listed("suspect"), listed("dead"), listed("left", "forgotten"),
-                                 stale))
+                                 listed("suspect"), listed("dead"), listed("left", "forgotten")))
         if machine.is_in(State.RETURNING) and alive >= {
                 member.id for member in deployment.members if member.set_up_command}:
             machine.leave(State.RETURNING, if_entered_before=start)

@@ -220,7 +220,6 @@ class Lookup(Record):
     suspect: Set[str] = frozenset()
     dead: Set[str] = frozenset()
     left: Set[str] = frozenset()  # or forgotten
-    stale: Set[str] = frozenset()  # the backends that only a probe of their port confirms
 
     @property
     def live(self) -> Set[str]:

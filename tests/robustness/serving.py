@@ -64,15 +64,14 @@ class Judgement(NamedTuple):
 class _Moment:
     """One lookup. `state` reaches from `since`, the previous lookup, to the end of this one."""
 
-    previous: Lookup
     lookup: Lookup
     following: Lookup
+    since: float
     state: Interval
     members: Set[str]
     strangers: Set[str]  # they have never listed the node, and the node has never listed them
 
     def __post_init__(self) -> None:
-        self.since = self.previous.at
         # The member list can change between its read and the DNS queries, so two reads must agree.
         views, node = (self.lookup, self.following), self.lookup.machine
         self.alive = self.lookup.alive & self.following.alive
@@ -84,13 +83,6 @@ class _Moment:
             2 * len(reached) > len(view.live | view.dead | (self.members - view.left))
             for view in views)
         self.has_minority = all(len(view.live) <= len(view.dead) for view in views)
-
-    def has_replaced(self, backend: str) -> bool:
-        """A majority drops a stale instance when a new one passes, even if its member is back."""
-        before, lookup = self.previous, self.lookup
-        new = (lookup.served & lookup.alive) - lookup.stale - before.served
-        return (self.has_majority and bool(new) and backend in before.stale & before.served
-                and backend not in lookup.served & self.following.served)
 
     def needs_no_stale(self, tag: str) -> bool:
         return self.has_majority and not self.alive.isdisjoint(self.lookup.answer(tag))
@@ -130,8 +122,6 @@ class _Series:
             return Judgement(lookup, self._tag, self._backend, None, False)
         deadline = now + within_s + _MARGIN_S * self._patience
         self._deadline = deadline if within_s == math.inf else min(self._deadline, deadline)
-        if reason == Reason.HEALTHY and within_s < math.inf and moment.has_replaced(self._backend):
-            self._is_enforced, self._right_since = False, math.inf  # the deadline still applies
         is_right = (self._backend in lookup.answer(self._tag)) == reason.is_served
         is_settling = is_right and (reason != Reason.HEALTHY or self._backend in lookup.alive)
         if reason == Reason.NOT_NEEDED and within_s > 0:
@@ -257,7 +247,7 @@ def _judge_all(history: History) -> Iterator[Judgement]:
             members = {machine for machine in lookups if lookups[machine][0].at <= lookup.at
                        and not state.has(machine, State.EVICTED)}
             strangers = {other for other in members if met_at[frozenset((node, other))] > lookup.at}
-            moment = _Moment(previous, lookup, following, state, members, strangers)
+            moment = _Moment(lookup, following, previous.at, state, members, strangers)
             for (backend, _), one in series.items():
                 judgement = one.judge(moment)
                 if {node, backend} <= members and not state.has(node, State.DOWN):

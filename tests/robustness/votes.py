@@ -45,16 +45,13 @@ class Votes:
         for lease in history.all(Lease):
             grants[lease.machine].append(lease.at)
         exempt = Exempt(history, EXEMPTIONS, grants)
-        length = handover_s = _HANDOVER_S + history.limit(_MARGIN_S, round_trips.LOCK_HANDOVER)
+        length = _HANDOVER_S + history.limit(_MARGIN_S, round_trips.LOCK_HANDOVER)
         if history.all(AddressProbe):
             length += round_trips.VIP_TTL * history.round_trip_s
         for at in range(int(max((lookup.at for lookup in lookups), default=0) - length)):
-            until = at + length
-            # A voter change can interrupt a handover, which starts again after the longest TTL.
-            if any(at <= change.at <= at + handover_s for change in self._changes):
-                until += round_trips.LOCK_HANDOVER * history.round_trip_s
-            self._add_window(at, until, {machine for machine in self._machines
-                                         if not exempt.covers(machine, at, until)})
+            self._add_window(at, at + length, {
+                machine for machine in self._machines
+                if not exempt.covers(machine, at, at + length)})
 
     def _with_effective_time(self, change: VoterChange, changes: Sequence[VoterChange],
                              periods: Sequence[Period]) -> VoterChange:
