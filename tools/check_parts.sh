@@ -228,8 +228,8 @@ check_autoscaling() {
 check_leases() {
   tests "the Spin models, 10,000 seeds, sotto vip and the crontab line" 7200 --config=manual \
     --test_env=SOTTO_LONG=1 //tests/models:all //tests/lease:{simulation,vip,cron}_test
-  tests "locks from the database: mutations, all disturbances, and 0.7.0" 7200 --config=manual \
-    --test_env=SOTTO_LONG=1 --test_env=SOTTO_RELEASED_0_7 --test_timeout=3600 \
+  tests "locks from the database: mutations, all disturbances, and upgrades" 7200 --config=manual \
+    --test_env=SOTTO_LONG=1 --test_timeout=3600 \
     //tests/lease:{row_simulation,row_mutations,database,database_change}_test
   build "build the programs, optimised" --config=opt --force_pic //cmd/sotto //cmd/sottod &&
     step "locks and the virtual IP under faults" 1800 tools/bench/locks

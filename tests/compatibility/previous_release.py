@@ -23,16 +23,14 @@ from typing import NamedTuple
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from bazel_copy import build_copy  # noqa: E402
 from local_cluster import BUILT, ENVIRONMENT, Programs, temporary_directory  # noqa: E402
-from source_tree import ROOT  # noqa: E402
+from previous_programs import SETTINGS, extract  # noqa: E402
 from verdict import Difference, Result, find_problems, read_results  # noqa: E402
 from waiting import Failure  # noqa: E402
 
-# Up to 0.8.0, the Python client's test is in cmd/python.
-PATTERNS = ("cmd/python/*_test.py", "tests/container/*_test.py", "tests/discovery/*_test.py",
-            "tests/e2e/*_test.py", "tests/examples/*_test.py", "tests/lease/*_test.py",
-            "tests/e2e/*_test.cc")
+PATTERNS = ("tests/container/*_test.py", "tests/discovery/*_test.py", "tests/e2e/*_test.py",
+            "tests/examples/*_test.py", "tests/lease/*_test.py", "tests/e2e/*_test.cc")
 LEFT_OUT = {
-    "chart_test.py", "model_test.py", "simulation_test.py",  # they run neither program
+    "chart_test.py", "readme_test.py", "simulation_test.py",  # they run neither program
     "row_mutations_test.py", "row_simulation_test.py",  # nor do these
     "consul_clients_test.py", "resolvers_test.py",  # they download other programs
     "released_test.py", "database_change_test.py",  # they need git; today's versions run instead
@@ -42,7 +40,8 @@ RUN_ALONE = {"cron_test.py", "faults_test.cc"}  # their timing needs an idle mac
 NEEDED_TARGETS = {
     "tests/discovery/deploy_test.py": ["//tests/discovery:late_offer"],
     "tests/e2e/setup_test.py": ["//docs/examples:agent"],
-    "tests/examples/readme_path_test.py": ["//tests/examples:app"],
+    "tests/e2e/thread_limit_test.py": ["//cmd/web:sotto-web", "//docs/examples/daemon:catalogd"],
+    "tests/examples/tutorial_test.py": ["//tests/examples:app"],
     "tests/examples/daemon_test.py": ["//tests/examples:app", "//tests/examples:ignores_gaps",
                                       "//docs/examples/daemon:catalogd"],
 }
@@ -63,19 +62,8 @@ class Test(NamedTuple):
 
 
 def read_settings() -> tuple[str, list[Difference]]:
-    settings = tomllib.loads((ROOT / "tests/compatibility/previous_release.toml").read_text())
+    settings = tomllib.loads(SETTINGS.read_text())
     return settings["commit"], [Difference(**table) for table in settings.get("difference", [])]
-
-
-def extract(commit: str, tree: pathlib.Path) -> None:
-    archive = subprocess.run(["git", "-C", ROOT, "archive", commit], stdout=subprocess.PIPE,
-                             check=False)
-    if archive.returncode != 0:
-        raise Failure(f"git cannot read commit {commit}. Use a clone with the full history.")
-    if tree.exists():
-        shutil.rmtree(tree)
-    tree.mkdir(parents=True)
-    subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
 
 
 def select(tree: pathlib.Path, selectors: list[str]) -> list[Test]:
@@ -108,7 +96,7 @@ class Runner:
         if targets:
             built = build_copy(self.tree, targets)
             for directory in ("tests/discovery", "tests/e2e", "tests/examples", "docs/examples",
-                              "docs/examples/daemon"):
+                              "docs/examples/daemon", "cmd/web"):
                 for output in built.glob(f"{directory}/*"):
                     if output.is_file() and output.suffix in ("", ".sh"):
                         (self.tree / directory / output.name).symlink_to(output)

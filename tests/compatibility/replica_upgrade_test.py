@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Replicas go from 0.8.0 to this tree and back, one at a time, while all of them publish.
+"""Replicas go from the previous release to this tree and back, one at a time, while all publish.
 
 One of them runs a job under a database lock, and the cluster key rotates during both deploys.
-SOTTO_RELEASED_0_8 names a directory with that release's programs. Otherwise it is built.
+SOTTO_PREVIOUS names a directory with that release's programs. Otherwise it is built.
 """
 
 import concurrent.futures
@@ -14,12 +14,12 @@ import sys
 import threading
 import unittest
 
-for directory in ("../support", "../e2e", "../../cmd/python"):
+for directory in ("../support", "../../cmd/python"):
     sys.path.append(os.path.join(os.path.dirname(__file__), directory))
-import released_test  # noqa: E402
 from host_network import HostNetwork  # noqa: E402
 from local_cluster import BUILT, skip_without_root, temporary_directory  # noqa: E402
 from lock_databases import MariadbServer, PostgresServer, Replicas  # noqa: E402
+from previous_programs import previous_programs  # noqa: E402
 from sotto_client import Client  # noqa: E402
 from waiting import wait_for  # noqa: E402
 
@@ -136,7 +136,7 @@ class ReplicaUpgradeTest(unittest.TestCase):
 
     def upgrade_and_roll_back(self, kind, keep_state):
         skip_without_root()
-        release = released_test.released_programs(*released_test.RELEASE_0_8)
+        release = previous_programs()
         folder = self.enterContext(temporary_directory())
         network = self.enterContext(contextlib.closing(HostNetwork(len(HOSTS))))
         self.replicas = self.enterContext(Replicas(folder, network, kind))

@@ -4,13 +4,12 @@
   SIM_SEED=100 SIM_SEEDS=60 tests/robustness/run.py --jobs 4 --programs DIR
   tests/robustness/run.py 'kek no_udp:1:0:2 rotate:0:1:9'
 
-SOTTO_RELEASED_0_8 names a directory with the programs of 0.8.0. Without it, they are built from
-their commit when a schedule needs them. The exit code is 1 if any run fails.
+SOTTO_PREVIOUS names a directory with the programs of the previous release. Without it, they are
+built when a schedule needs them. The exit code is 1 if any run fails.
 """
 
 import argparse
 import collections
-import importlib
 import os
 import pathlib
 import shlex
@@ -18,11 +17,11 @@ import shutil
 import signal
 import sys
 import tempfile
-import unittest
 from concurrent.futures import ThreadPoolExecutor, as_completed
 
-sys.path += [os.path.join(os.path.dirname(__file__), path) for path in ("../support", "../e2e")]
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from local_cluster import Programs  # noqa: E402
+from previous_programs import previous_programs  # noqa: E402
 from schedule import Schedule  # noqa: E402
 from source_tree import BIN  # noqa: E402
 from trial import Trial, Verdict, has_sanitizer  # noqa: E402
@@ -32,11 +31,6 @@ def find_programs(directory: str) -> Programs:
     """The directory contains the programs, or has the layout of bazel-bin/cmd."""
     paths = [pathlib.Path(directory, name).resolve(strict=True) for name in Programs._fields]
     return Programs(*(str(path / path.name if path.is_dir() else path) for path in paths))
-
-
-def find_old_release() -> Programs:
-    return find_programs(os.environ.get("SOTTO_RELEASED_0_8")
-                         or importlib.import_module("released_test").build_release("0ff67e4"))
 
 
 def seeds() -> range:
@@ -54,7 +48,7 @@ def plan(options: argparse.Namespace) -> list[Trial]:
                   for number, text in enumerate(options.schedules, 1)}
                  or {f"seed-{seed}": Schedule.from_seed(seed, options.sites) for seed in seeds()})
     features = {feature for schedule in schedules.values() for feature in schedule.features}
-    old_release = find_old_release() if "old_release" in features else None
+    old_release = previous_programs() if "old_release" in features else None
     logs = pathlib.Path(tempfile.mkdtemp(prefix="sotto-robustness-"))
     patience = options.patience or (2 if has_sanitizer(programs) else 1)
     return [Trial(schedule, programs, logs / name, patience, old_release, bool(options.embedder))
@@ -120,7 +114,6 @@ def main() -> int:
         failed += bool(verdict.failures)
         unattended += not verdict.failures and not verdict.manual_steps
         steps.update(verdict.manual_steps)
-    unittest.doModuleCleanups()  # deletes a release that was built
     if not failed and not options.keep:
         trials[0].logs.parent.rmdir()
     print(f"checked: {checked_share(*(future.result() for future in running))}")
