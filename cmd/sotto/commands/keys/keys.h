@@ -27,6 +27,7 @@ void AddKeysHistory(Verb& keys);
 void AddKeysFiles(Verb& keys);
 // `sotto kek ls`, `check` and `rekey`.
 void AddKekStoreVerbs(Verb& kek);
+void AddStoreTakeOver(Verb& store);
 
 // Creates a file with mode 0600, and writes `text` as its only line.
 absl::Status WriteKeyFile(const std::string& path, const std::string& text);

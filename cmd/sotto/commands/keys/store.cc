@@ -7,9 +7,9 @@
 #include <string>
 #include <utility>
 
-#include "cmd/agent/keys/database/cluster_identity.h"
 #include "cmd/config/schema.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/store_target.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
@@ -144,37 +144,6 @@ absl::StatusOr<int> RunCopy(Context& context, const StoreCommandFlags& flags) {
   return exit;
 }
 
-absl::StatusOr<int> RunTakeOver(Context& context, const StoreFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(const auto config, LoadSettings(context));
-  SOTTO_ASSIGN_OR_RETURN(auto target,
-                         UnlimitedStoreTargetOf(context, flags, "change the cluster key"));
-  target.options.create = false;
-  SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
-  IdentityEvidence evidence = ReadIdentityEvidence(config);
-  evidence.has_peers = true;  // the strictest verdict that a node of this host can reach
-  ClusterIdentity identity(config, std::move(evidence));
-  const absl::Status verdict = database->Transact(
-      SqlMode::kRead, [&](SqlTransaction& transaction) { return identity.Check(transaction); });
-  const bool is_foreign = ErrorCode(verdict) == codes::kStoreOtherCluster;
-  if (!is_foreign && !verdict.ok()) return verdict;
-  std::string text = target.shown + " already belongs to this cluster. Nothing was changed.";
-  if (is_foreign) {
-    const std::string effect =
-        "This deletes the keys, members and history of any other cluster named " + target.cluster +
-        " in " + target.shown + ". That cluster must not use this database.";
-    if (!context.Confirm(effect + " Continue?"))
-      return context.Fail(context.NotConfirmed().Add("why", effect));
-    SOTTO_ASSIGN_OR_RETURN(const auto row,
-                           identity.TakeOver(*database, target.policy, LocalActor()));
-    text = target.shown + " now belongs to this cluster.";
-    if (!row.empty()) text += " The row " + row + " has a new key.";
-  }
-  const json::value envelope = LocalEnvelope(
-      "sotto.store_take_over/1",
-      {{"cluster", target.cluster}, {"store", target.shown}, {"changed", is_foreign}});
-  return PrintDone(context, envelope, text);
-}
-
 // For an administrator, where the role of store.url may make no tables.
 absl::StatusOr<int> PrintSchema(Context& context, const std::string& given) {
   std::string text = given;
@@ -221,18 +190,7 @@ void AddStore(Verb& root) {
           "postgres://sotto@db/app",
           "Move from an SQLite file to PostgreSQL")
       .RunWith(RunCopy, flags);
-  const auto target = std::make_shared<StoreFlags>();
-  target->accepts_other_cluster = true;
-  verb.Sub("take-over", "Replace another cluster's rows in this host's database")
-      .Details(
-          "Run this on one host after you load another cluster's dump, for example into a staging "
-          "database. It deletes that cluster's rows and stores a new key. The nodes can be running "
-          "or stopped.")
-      .Text("--kek", &target->kek, "SOURCE",
-            "Source of the key-encryption key that encrypts the new key (default: encryption.kek "
-            "in the configuration)")
-      .Example("sotto store take-over", "Use a copy of another cluster's database")
-      .RunWith(RunTakeOver, target);
+  AddStoreTakeOver(verb);
   verb.Sub("schema", "Print the SQL that creates sotto's tables")
       .Details(
           "Use this if sotto's database user may not create tables. It is safe to run the SQL more "
