@@ -60,7 +60,7 @@ std::string Repeated(const std::string& item, int count) {
   return list;
 }
 
-class ChainTableTest : public testing::Test {
+class ChainTableTest : public ::testing::Test {
  protected:
   void Check(const std::vector<ChainCase>& cases) {
     for (const ChainCase& one : cases) {

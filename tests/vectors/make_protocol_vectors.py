@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Writes protocol.txt: known answers for statements, vouched certificates, hand-over secrets,
-label MACs, the CA key transfer and joining.
+label MACs, the CA key transfer, secrets under the CA and joining.
 
 It follows docs/internals/protocol.md and the .proto files, and shares no code with the library.
-tests/cmd/agent/protocol_vectors_test.cc compares the library with the result.
+tests/cmd/agent/protocol_vectors_test.cc and tests/crypto/ca_secret_test.cc compare the library
+with the result.
 
     ./make_protocol_vectors.py > protocol.txt
 """
@@ -205,6 +206,20 @@ def show_ca_key_transfer() -> None:
                     "encrypted": s + encrypted})
 
 
+def show_secrets_under_ca() -> None:
+    """A P-256 key has two PEM formats, and its scalar can start with zeros."""
+    seed, scalar, short_scalar = sha256(b"ca"), sha256(b"p-256 ca"), bytes(2) + sha256(b"ca")[2:]
+    secret_hash = sha256(sha256(b"token")[:16])
+    for raw, ca_key in ((seed, Ed25519Key(seed).pem), (scalar, P256Key(scalar).pem),
+                        (scalar, P256Key(scalar).sec1_pem),
+                        (short_scalar, P256Key(short_scalar).pem)):
+        key = hkdf(raw, b"", b"sotto/1 secret under the CA", 32)
+        encrypted = box(key, (b"sotto/1 transfer-commit", b"sotto/1 transfer-key"),
+                        [b"sotto/1 transfer", secret_hash], NODE_KEY.pem)
+        show("ca-secret", {"ca_key": ca_key, "box_key": key, "secret_hash": secret_hash,
+                           "host_key": NODE_KEY.pem, "encrypted": encrypted})
+
+
 # ---- section 15 ---------------------------------------------------------------------------------
 def token_text(secret: bytes, host_key: Key, places: bytes) -> bytes:
     parts = secret + sha256(host_key.public_der)[:16] + places
@@ -247,6 +262,7 @@ def main() -> None:
         show_hand_over(size, flags)
     show_labels()
     show_ca_key_transfer()
+    show_secrets_under_ca()
     show_joining()
 
 

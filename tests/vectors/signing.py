@@ -100,8 +100,13 @@ class P256Key:
     def __init__(self, seed: bytes) -> None:
         self._scalar = int.from_bytes(seed, "big")
         x, y = self._times_base(self._scalar)
-        kind = sequence(oid("1.2.840.10045.2.1"), oid("1.2.840.10045.3.1.7"))
-        self.public_der = sequence(kind, bits(b"\4" + (x << 256 | y).to_bytes(64, "big")))
+        curve = oid("1.2.840.10045.3.1.7")
+        kind = sequence(oid("1.2.840.10045.2.1"), curve)
+        point = bits(b"\4" + (x << 256 | y).to_bytes(64, "big"))
+        self.public_der = sequence(kind, point)
+        private = sequence(integer(1), octets(seed), der(0xA0, curve), der(0xA1, point))
+        self.sec1_pem = pem("EC PRIVATE KEY", private)  # RFC 5915
+        self.pem = pem("PRIVATE KEY", sequence(integer(0), kind, octets(private)))
 
     def _add(self, a: Point, b: Point) -> Point:
         rise, run = (3 * a[0] ** 2 - 3, 2 * a[1]) if a == b else (b[1] - a[1], b[0] - a[0])
