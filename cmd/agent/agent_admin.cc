@@ -431,6 +431,7 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   if (parts_.member_rule) parts_.member_rule->AddNotes(&status->lasting_notes);
   parts_.groups->AddNotes(&status->lasting_notes);
   parts_.group_audit->AddNotes(&status->lasting_notes);
+  parts_.late_admissions->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();
   status->former_keys = parts_.keys->FormerKeys();
   if (std::optional<HealthNote> lockout = FindLockout(*status, status->former_keys);

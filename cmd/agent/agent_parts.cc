@@ -318,6 +318,9 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
         parts.database, node);
   }
   MakeCertificateServices(parts);
+  parts.late_admissions =
+      std::make_unique<LateAdmissions>(CertContextOf(parts), parts.evictor.get(), parts.keys.get());
+  parts.runner.Add(parts.late_admissions.get());
   parts.reaper = std::make_unique<EphemeralReaper>(
       parts.env, parts.roster().Get().gone,
       [&parts](const std::string& name) { return parts.evictor->Forget(name); });

@@ -35,6 +35,7 @@
 #include "cmd/agent/events/event_feed.h"
 #include "cmd/agent/eviction/eviction_guard.h"
 #include "cmd/agent/eviction/evictor.h"
+#include "cmd/agent/eviction/late_admissions.h"
 #include "cmd/agent/groups/group_audit.h"
 #include "cmd/agent/groups/group_keeper.h"
 #include "cmd/agent/groups/member_rule_option.h"
@@ -149,6 +150,7 @@ struct AgentParts {
   std::unique_ptr<IssuerService> issuers;
   std::unique_ptr<GroupKeeper> groups;
   std::unique_ptr<GroupAudit> group_audit;
+  std::unique_ptr<LateAdmissions> late_admissions;
   std::unique_ptr<MemberRuleOption> member_rule;  // null outside `sotto run`
   std::unique_ptr<EphemeralReaper> reaper;
   std::unique_ptr<StaleProber> stale;

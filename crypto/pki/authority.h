@@ -40,6 +40,9 @@ struct GroupMark {
   std::string token;        // the token's id
   int64_t ephemeral_s = 0;  // how long members list the host after it stops; 0: not ephemeral
   bool is_limited = false;  // the group had a rule when the host or its token was added
+  // When the host presented the token, by the issuer's clock. 0: the host inherited the mark from
+  // an earlier admission, or an earlier release signed the certificate.
+  int64_t token_used_unix_ms = 0;
   friend bool operator==(const GroupMark&, const GroupMark&) = default;
 };
 GroupMark GroupMarkOf(const Certificate& certificate);

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <utility>
 #include <vector>
 
@@ -274,6 +275,17 @@ CertificateRef Issuer::LastIssued(const std::string& name) const {
   const absl::StatusOr<std::string> pem = ReadPlainFile(absl::StrCat(folder_, "/", name, ".crt"));
   if (name == "ca" || !pem.ok()) return nullptr;
   return Certificate::FromPem(*pem).value_or(nullptr);
+}
+
+std::vector<std::string> Issuer::IssuedNames() const {
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator file(folder_, error), end; !error && file != end;
+       file.increment(error)) {
+    if (file->path().extension() == ".crt") names.push_back(file->path().stem());
+  }
+  std::ranges::sort(names);
+  return names;
 }
 
 int64_t Issuer::LastAdmittedMs(const std::string& name) const {

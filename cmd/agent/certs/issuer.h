@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -109,6 +110,8 @@ class Issuer {
 
   // The last certificate that this issuer stored for the name, or null.
   CertificateRef LastIssued(const std::string& name) const;
+  // The names that LastIssued may have a certificate for, sorted.
+  std::vector<std::string> IssuedNames() const;
   // Whether this CA's revocation list or an eviction revokes the certificate.
   bool IsRevoked(const Certificate& certificate, const std::string& cluster) const;
 

@@ -455,6 +455,9 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
                                     ? AdmittedMs(*last)
                                     : std::max({env_.UnixMs(), revoked_ms + kAdmissionMarginMs,
                                                 EarliestAdmissionMs(trust->record(), member.name)});
+  // A host can inherit a mark that names a token which it did not present.
+  applicant.mark.token_used_unix_ms =
+      applicant.grant.mark.group.empty() ? 0 : std::min(env_.UnixMs(), applicant.guest.admitted_ms);
   // From here on the host may repeat its request if the answer is lost.
   SOTTO_RETURN_IF_ERROR(invitations_.Use(request.secret(), applicant.guest, env_.UnixS()));
   if (until_ms != 0) SOTTO_RETURN_IF_ERROR(RevokeReplaced(env_, before, member, until_ms));

@@ -72,6 +72,22 @@ void MarkRevoked(invite::GroupToken* token) {
   token->set_revoked(true);
   token->clear_encrypted_host_key();  // so that the line fits into one query
   token->clear_ca();
+  token->clear_revision();  // so that only their times decide between two revocations
+}
+
+void SetRevocationTime(int64_t unix_ms, invite::GroupToken* token) {
+  const uint64_t inverted = ~static_cast<uint64_t>(unix_ms);
+  std::string bytes;
+  for (int shift = 56; shift >= 0; shift -= 8) bytes += static_cast<char>(inverted >> shift);
+  token->set_inverted_revocation_time(bytes);
+}
+
+std::optional<int64_t> RevocationTimeOf(const invite::GroupToken& token) {
+  const std::string& bytes = token.inverted_revocation_time();
+  if (!token.revoked() || bytes.size() != sizeof(uint64_t)) return std::nullopt;
+  uint64_t inverted = 0;
+  for (const char byte : bytes) inverted = (inverted << 8) | static_cast<uint8_t>(byte);
+  return static_cast<int64_t>(~inverted);
 }
 
 absl::Status CheckParams(const InviteParams& params) {
@@ -180,7 +196,7 @@ absl::Status CopyGroupTokens(const ClusterRecord& record,
 }
 
 absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Issuer& issuer,
-                                              Invitations& invitations) {
+                                              int64_t now_unix_ms, Invitations& invitations) {
   std::vector<invite::GroupToken> tokens = TokensIn(trust.record());
   if (tokens.empty()) return "";
   SOTTO_ASSIGN_OR_RETURN(auto copies, invitations.GroupCopies());
@@ -193,6 +209,7 @@ absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Iss
     if (token.revoked()) continue;
     if (copy.is_revoked) {
       MarkRevoked(&token);
+      SetRevocationTime(std::max(now_unix_ms, copy.last_admitted_ms + 1), &token);
     } else if (has_newest_ca && token.ca() != own_ca && !copy.host_key.empty()) {
       SOTTO_RETURN_IF_ERROR(SetHostKey(issuer, copy.host_key, &token));
       token.set_revision(token.revision() + 1);
@@ -214,6 +231,15 @@ absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const 
     return issuer.SignEntry(trust.cluster(), EntryOf(token));
   }
   return "";
+}
+
+std::map<std::string, int64_t> TokenRevocationTimes(const ClusterRecord& record) {
+  std::map<std::string, int64_t> times;
+  for (const invite::GroupToken& token : TokensIn(record)) {
+    const std::optional<int64_t> unix_ms = RevocationTimeOf(token);
+    if (unix_ms) times[TokenIdOfHash(token.secret_hash())] = *unix_ms;
+  }
+  return times;
 }
 
 bool HasTokenOfGroup(const ClusterRecord& record, const std::string& group) {

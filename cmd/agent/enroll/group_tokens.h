@@ -6,6 +6,7 @@
 #ifndef SOTTO_CMD_AGENT_ENROLL_GROUP_TOKENS_H_
 #define SOTTO_CMD_AGENT_ENROLL_GROUP_TOKENS_H_
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -42,11 +43,15 @@ absl::Status CopyGroupTokens(const ClusterRecord& record,
                              const Issuer& issuer, const std::string& state_dir,
                              Invitations& invitations);
 // The signed lines that the record lacks: revocations, and host keys encrypted under a new CA.
+// A revocation is dated now, or just after the token's last known admission if that is later.
 absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Issuer& issuer,
-                                              Invitations& invitations);
-// The signed line that revokes a token; empty if the record lacks the token. It needs no disk.
+                                              int64_t now_unix_ms, Invitations& invitations);
+// The signed line that revokes an unused token; empty if the record lacks it. It needs no disk.
 absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const Issuer& issuer,
                                                  const std::string& id);
+
+// When each token was revoked, in Unix milliseconds, by id. Undated revocations are omitted.
+std::map<std::string, int64_t> TokenRevocationTimes(const ClusterRecord& record);
 
 // Revoked and expired tokens count too.
 bool HasTokenOfGroup(const ClusterRecord& record, const std::string& group);

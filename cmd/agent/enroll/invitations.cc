@@ -31,8 +31,20 @@ constexpr size_t kLongBookBytes = size_t{4} << 20;
 constexpr size_t kBookBytesMax = size_t{64} << 20;
 constexpr size_t kHashBytes = 32;
 
-// An empty book where there is none. In the file its hash stands behind it: of a book that was cut
-// off, a part would be a book as well, with places that are taken free again.
+// The file ends with the book's hash. A truncated book could otherwise parse, and lose some uses.
+bool DecodeBook(std::string_view file, invite::InvitationBook* book) {
+  const std::string_view bytes = file.substr(0, file.size() - std::min(file.size(), kHashBytes));
+  return file.substr(bytes.size()) == Sha256Bytes(bytes) &&
+         book->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+}
+
+WipedText EncodeBook(const invite::InvitationBook& book) {
+  WipedText bytes = book.SerializeAsString();
+  bytes += Sha256Bytes(bytes);
+  return bytes;
+}
+
+// Returns an empty book if there is no file.
 absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory) {
   const std::string path = directory.PathOf(StateFile::kInvitations);
   invite::InvitationBook book;
@@ -40,9 +52,7 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory)
   if (ErrorCode(read.status()) == codes::kFileMissing) return book;
   SOTTO_RETURN_IF_ERROR(read.status());
   const std::string_view file(reinterpret_cast<const char*>(read->view().data()), read->size());
-  const std::string_view bytes = file.substr(0, file.size() - std::min(file.size(), kHashBytes));
-  if (file.substr(bytes.size()) != Sha256Bytes(bytes) ||
-      !book.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+  if (!DecodeBook(file, &book)) {
     return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kInvitationsCorrupt,
                         path +
                             " is corrupt, so this node accepts no join token. Delete the file "
@@ -52,9 +62,7 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory)
 }
 
 absl::Status WriteBook(const StateDirectory& directory, const invite::InvitationBook& book) {
-  WipedText bytes = book.SerializeAsString();
-  bytes += Sha256Bytes(bytes);
-  return directory.WriteBytes(StateFile::kInvitations, bytes);
+  return directory.WriteBytes(StateFile::kInvitations, EncodeBook(book));
 }
 
 void DropOld(invite::InvitationBook* book, int64_t now_unix_s) {
@@ -324,9 +332,40 @@ std::string StateOf(const invite::Invitation& invitation, int64_t now_unix_s) {
   return IsUsedUp(invitation) ? "used_up" : "valid";
 }
 
+TokenInfo InfoOf(const invite::Invitation& one, int64_t now_unix_s) {
+  TokenInfo token;
+  token.id = TokenIdOfHash(one.secret_hash());
+  token.group = DecodeGroup(one.group()).name;
+  token.name = one.name();
+  token.state = StateOf(one, now_unix_s);
+  token.created_unix_s = one.created_unix_s();
+  token.expires_unix_s = std::max(one.ends_unix_s(), one.revoked_ends_unix_s());
+  token.ephemeral_s = one.ephemeral_s();
+  token.uses = one.uses();
+  token.hosts = static_cast<size_t>(one.guests_size());
+  return token;
+}
+
 }  // namespace
 
 Invitations::Invitations(std::string state_dir) : directory_(std::move(state_dir)) {}
+
+std::optional<Invitations::Restored> Invitations::Restore(std::string_view file,
+                                                          int64_t now_unix_s) {
+  invite::InvitationBook book;
+  if (!DecodeBook(file, &book)) return std::nullopt;
+  Restored restored;
+  for (invite::Invitation& one : *book.mutable_invitations()) {
+    const TokenInfo token = InfoOf(one, now_unix_s);
+    if (token.state == "valid") {
+      (one.group().empty() ? restored.revoked : restored.group_tokens).push_back(token);
+    }
+    // Also if it has expired, because this host's clock may be ahead.
+    if (one.group().empty()) Revoke(&one, "", one.ends_unix_s() - 1);
+  }
+  restored.file = EncodeBook(book);
+  return restored;
+}
 
 absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
                                              std::vector<Endpoint> addresses, int64_t now_unix_s,
@@ -397,16 +436,7 @@ absl::StatusOr<std::vector<TokenInfo>> Invitations::List(int64_t now_unix_s) {
   SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(directory_));
   std::vector<TokenInfo> tokens;
   for (const invite::Invitation& one : book.invitations()) {
-    TokenInfo& token = tokens.emplace_back();
-    token.id = TokenIdOfHash(one.secret_hash());
-    token.group = DecodeGroup(one.group()).name;
-    token.name = one.name();
-    token.state = StateOf(one, now_unix_s);
-    token.created_unix_s = one.created_unix_s();
-    token.expires_unix_s = std::max(one.ends_unix_s(), one.revoked_ends_unix_s());
-    token.ephemeral_s = one.ephemeral_s();
-    token.uses = one.uses();
-    token.hosts = static_cast<size_t>(one.guests_size());
+    tokens.push_back(InfoOf(one, now_unix_s));
   }
   std::ranges::stable_sort(tokens, {}, &TokenInfo::created_unix_s);
   return tokens;
@@ -521,7 +551,11 @@ absl::StatusOr<std::map<std::string, Invitations::GroupCopy>> Invitations::Group
   std::map<std::string, GroupCopy> copies;
   for (const invite::Invitation& one : book.invitations()) {
     if (one.group().empty()) continue;
-    copies[TokenIdOfHash(one.secret_hash())] = {one.revoked_ends_unix_s() != 0, one.host_key()};
+    GroupCopy& copy = copies[TokenIdOfHash(one.secret_hash())];
+    copy = {one.revoked_ends_unix_s() != 0, one.host_key()};
+    for (const invite::Invitation::Guest& guest : one.guests()) {
+      copy.last_admitted_ms = std::max(copy.last_admitted_ms, guest.admitted_unix_ms());
+    }
   }
   return copies;
 }

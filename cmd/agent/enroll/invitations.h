@@ -61,6 +61,15 @@ class Invitations {
 
   explicit Invitations(std::string state_dir);
 
+  struct Restored {
+    WipedText file;
+    std::vector<TokenInfo> revoked;       // the tokens without a group that were still valid
+    std::vector<TokenInfo> group_tokens;  // those that stay valid
+  };
+  // Revokes the tokens without a group in the file from a backup, which lacks their later uses.
+  // The new file does not depend on the time. Nothing if the file is damaged.
+  static std::optional<Restored> Restore(std::string_view file, int64_t now_unix_s);
+
   // Creates a token that points to this issuer at `addresses`. INVALID_ARGUMENT INVITATION_INVALID;
   // RESOURCE_EXHAUSTED INVITATIONS_FULL; codes of AtomicWrite.
   // Evictions up to `created_unix_ms` (0: now) do not revoke a token for a name.
@@ -122,7 +131,8 @@ class Invitations {
       const std::vector<GroupHost>& members, int64_t now_unix_s);
   struct GroupCopy {
     bool is_revoked = false;
-    WipedText host_key;  // empty if it could not be decrypted
+    WipedText host_key;            // empty if it could not be decrypted
+    int64_t last_admitted_ms = 0;  // of the token's hosts that this issuer knows
   };
   // By token id.
   absl::StatusOr<std::map<std::string, GroupCopy>> GroupCopies();

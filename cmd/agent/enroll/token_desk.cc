@@ -206,7 +206,7 @@ absl::Status TokenDesk::Reconcile() {
                          invitations_.Reconcile(trust->record(), env_.UnixS()));
   if (!issuer.ok()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::string updates,
-                         GroupTokenUpdates(*trust, *issuer, invitations_));
+                         GroupTokenUpdates(*trust, *issuer, env_.UnixMs(), invitations_));
   if (!updates.empty()) SOTTO_RETURN_IF_ERROR(PublishLines(env_, updates));
   // These tokens are revoked on disk. The entries only protect against a restore of that file, and
   // the next call tries again.

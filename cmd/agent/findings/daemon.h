@@ -109,6 +109,11 @@ inline constexpr auto kTokensNotRevoked =
             "$0 cannot update its join tokens ($1). It keeps trying and admits no hosts until "
             "then. Check `df $2` and the directory's permissions")
         .WithCode(codes::kTokensNotRevoked);
+inline constexpr auto kLateHostNotEvicted =
+    Case<2>(kGeneralKind,
+            "$0 joined with a token that was already revoked, and this issuer cannot evict it "
+            "($1). It keeps trying. Remove the cause, or run `sotto evict $0` on another issuer")
+        .WithCode(codes::kTokensNotRevoked);
 inline constexpr auto kMemberRuleDiffers =
     Case<4>(
         kGeneralKind,

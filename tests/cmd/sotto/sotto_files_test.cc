@@ -386,6 +386,22 @@ TEST_F(Certs, AnUnfinishedFirstCaInstallationCanIssue) {
   EXPECT_EQ(issued.exit, 0) << issued.err;
 }
 
+TEST_F(Certs, AnOperatorsRenewalKeepsTheGroupButIsNoUseOfItsToken) {
+  Create();
+  ASSERT_EQ(Sotto({"certs", "issue", "gw-1"}).exit, 0);
+  const std::string path = Pki() + "/gw-1.crt";
+  const CertificateRef first = Certificate::FromPem(ReadFile(path)).value();
+  IssueRequest request;
+  request.identity = first->Identity().value();
+  request.not_before_unix_s = first->not_before_unix_s();
+  request.not_after_unix_s = first->not_after_unix_s();
+  request.mark = {.group = "web", .token = "t1", .token_used_unix_ms = 5};
+  const PemPair ca{ReadFile(Pki() + "/ca.crt"), ReadFile(Pki() + "/ca.key")};
+  std::ofstream(path) << IssueCertificate(ca, request).value().certificate_pem;
+  ASSERT_EQ(Sotto({"certs", "issue", "gw-1", "--renew"}).exit, 0);
+  EXPECT_EQ(GroupMarkOf(*Certificate::FromPem(ReadFile(path)).value()), (GroupMark{"web", "t1"}));
+}
+
 TEST_F(Certs, RevokingANameTakesAllThatWasIssuedToItAndKeepsTheRest) {
   Create();
   ASSERT_EQ(Sotto({"certs", "issue", "gw", "gw-1", "gw-2", "gw-3"}).exit, 0);

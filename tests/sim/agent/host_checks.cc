@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/enroll/group_tokens.h"
 #include "crypto/pki/removal.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/key_checks.h"
@@ -80,7 +81,29 @@ std::string FindTrouble(World& world, const Host& host) {
   return absl::StrCat("it reaches ", reached, " of ", reached + missed, " hosts");
 }
 
+// Whether the node's record says that the token which `host` presented was revoked by `unix_ms`.
+bool WasTokenRevoked(const SimNode& node, const Host& host, int64_t unix_ms) {
+  if (host.answered_ms == 0) return false;
+  const std::map<std::string, int64_t> times = TokenRevocationTimes(node.record());
+  const auto revoked = times.find(TokenIdOf(host.tokens.front()->value));
+  return revoked != times.end() && revoked->second <= unix_ms;
+}
+
 }  // namespace
+
+void NoteAutomaticEvictions(const SimNode& node) {
+  World& world = node.world();
+  for (Host& host : world.hosts) {
+    const std::optional<Removal> removal = FindRemoval(node.record(), host.name);
+    if (host.is_evicted || !removal || removal->until_ms < host.admitted_ms) continue;
+    if (!WasTokenRevoked(node, host, host.answered_ms)) continue;
+    world.Note("evicted_for_token", host.name);
+    host.is_evicted = true;
+    host.storage.is_database_away = world.shared_database != nullptr;
+    host.evicted_ms = host.admitted_ms;
+    host.tokens.resize(1);  // an operator's later token for its name stays valid
+  }
+}
 
 bool KnowsEviction(const Host& host, const Host& victim) {
   const std::optional<Removal> removal = FindRemoval(host.node->record(), victim.name);
@@ -137,6 +160,9 @@ std::string FindUnhealed(World& world) {
   std::string problem = FindDisagreement(world);
   for (const Host& host : world.hosts) {
     if (!problem.empty() || !host.is_honest()) continue;
+    if (WasTokenRevoked(*host.node, host, host.asked_ms)) {
+      return absl::StrCat("token: ", host.name, " joined with a revoked token, and is a member");
+    }
     // Only permanent members forget ephemeral ones.
     const std::set<std::string> dead = DeadAt(host, host.ephemeral_s == 0);
     const std::string found = dead.empty() ? HealthOf(host) : *dead.begin() + " as dead";

@@ -6,6 +6,7 @@
 //                Exempt from the latter: an issuer that was restored since that admission.
 //   token        An issuer that has confirmed a revocation never accepts the token again.
 //                Exempt: after a restore, until it has the record again.
+//                After healing, no remaining host joined with a token that was already revoked.
 //   restart      A restart changes neither the node's own eviction, nor its list of dead hosts,
 //                nor the state of a token. Exempt: for 2 s after news, and during a write.
 //   health       A node is HEALTHY only if it reaches half of the permanent hosts that it knows,
@@ -31,6 +32,8 @@ bool KnowsEviction(const Host& host, const Host& victim);
 // The codes of the node's warnings and critical findings. Empty: it is HEALTHY.
 std::string HealthOf(const Host& host);
 
+// Marks the hosts that the node's record rightly evicts for joining with a revoked token.
+void NoteAutomaticEvictions(const SimNode& node);
 // The issuer has just admitted `name`.
 void CheckAdmission(World& world, const Host& issuer, const Token& token, const std::string& name);
 // Kills and starts a settled node.

@@ -8,6 +8,7 @@
 #include "crypto/base64.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
+#include "tests/sim/agent/host_checks.h"
 #include "tests/sim/agent/network.h"
 
 namespace sotto::agent_sim {
@@ -171,6 +172,7 @@ void CheckAfterStep(SimNode& node) {
 }
 
 void CheckNewRecord(SimNode& node) {
+  NoteAutomaticEvictions(node);
   for (const Host& other : node.world().hosts) {
     const auto explains = [&](const Host& one) {
       return one.name == other.name && (one.is_evicted || one.may_be_replaced);

@@ -104,6 +104,7 @@ void Revoke(World& world, Host& issuer, Token& token) {
 
 Host* JoinAs(World& world, Host& issuer, Token& token, const std::string& name) {
   const size_t key = ++world.keys_used;
+  const int64_t asked_ms = world.now_ms;
   const auto answer = Request(world, issuer, token, name, key);
   if (!answer.ok()) return nullptr;
   // The model has no name conflicts.
@@ -119,6 +120,8 @@ Host* JoinAs(World& world, Host& issuer, Token& token, const std::string& name) 
   host.seeds.assign(answer->contacts().begin(), answer->contacts().end());
   host.key = key;
   host.admitted_by[issuer.index] = issuer.state_losses;
+  host.asked_ms = asked_ms;
+  host.answered_ms = world.now_ms;
   host.tokens = {&token};
   if (!token.params.name.empty()) world.Count("named_join");
   StartHost(world, host);

@@ -120,7 +120,8 @@ struct Host {
   Witnesses companions;    // of those, the permanent ones that have not left, with its own losses
   int64_t evicted_ms = 0;  // when an operator first ordered its eviction
   Witnesses admitted_by;   // empty unless it joined with a token
-  std::vector<Token*> tokens;  // the one that it used, and those issued for it since
+  int64_t asked_ms = 0, answered_ms = 0;  // the start and the end of that join
+  std::vector<Token*> tokens;             // the one that it used, and those issued for it since
   // Of an evicted host: when its access was last removed, and the number of backups at that time.
   int64_t access_removed_ms = 0;
   uint64_t backups_with_login = 0;

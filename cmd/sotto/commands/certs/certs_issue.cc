@@ -103,6 +103,7 @@ IssueRequest RequestFor(const Authority& authority, const CertsFlags& flags,
   request.kind = flags.KeyKind();
   if (former) {
     request.mark = GroupMarkOf(*former);
+    request.mark.token_used_unix_ms = 0;  // this is a new admission, by the operator
     const auto identity = former->Identity();
     if (identity.ok() && identity->role == CertificateRole::kAdmin) {
       request.identity.role = CertificateRole::kAdmin;

@@ -20,6 +20,7 @@
 #include "cmd/agent/hosts/first_contacts.h"
 #include "crypto/pki/ca_rotation.h"
 #include "gossip/node/contacts.h"
+#include "gossip/protocol/said.h"
 #include "tests/cmd/agent/enroll/join_fixture.h"
 
 namespace sotto {
@@ -302,7 +303,9 @@ TEST_F(GroupTest, RefusesInvalidParameters) {
 TEST_F(GroupTest, TheEphemeralMarkSurvivesARenewal) {
   const InviteToken token = Invite({.group = "web", .ephemeral_s = 600});
   const Host host = Launch(token, "web-1");
-  const GroupMark mark{"web", TokenIdOf(token), 600};
+  const int64_t used_ms = GroupMarkOf(*host.certificate()).token_used_unix_ms;
+  EXPECT_GT(used_ms, 0);
+  const GroupMark mark{"web", TokenIdOf(token), 600, false, used_ms};
   EXPECT_EQ(GroupMarkOf(*host.certificate()), mark);
   EXPECT_TRUE(Eventually([&] { return EphemeralDelays(*host.node)["web-1"] == 600; }));
   const auto renewed = Issuer::Open(folder_.path())
@@ -310,6 +313,22 @@ TEST_F(GroupTest, TheEphemeralMarkSurvivesARenewal) {
                                    *CreateCertificateRequest(NewKey()));
   SOTTO_ASSERT_OK(renewed);
   EXPECT_EQ(GroupMarkOf(**renewed), mark);
+}
+
+TEST(GroupMarkSize, TheLargestCertificateFitsIntoTheQueryOfARenewal) {
+  const std::string cluster(kClusterNameBytesMax, 'c');
+  const int64_t now_s = UnixSeconds();
+  IssueRequest request;
+  request.identity = {cluster, CertificateRole::kNode, std::string(kMemberNameBytesMax, 'n')};
+  request.not_before_unix_s = now_s;
+  request.not_after_unix_s = now_s + 1;
+  request.admitted_unix_ms = now_s * 1'000;
+  request.mark = {std::string(40, 'g'), std::string(16, 'f'), 86'400, false, now_s * 1'000};
+  const PemPair ca = CreateAuthority(cluster, SigningKeyKind::kP256, now_s).value();
+  const CertificateRef certificate =
+      sotto::Certificate::FromPem(IssueCertificate(ca, request).value().certificate_pem).value();
+  EXPECT_LE(certificate->der().size() + std::string_view(kCertificateQueryName).size(),
+            kUserEventBytesMax);
 }
 
 TEST_F(GroupTest, ANameThatNeverStartedIsFreeAfterTenMinutes) {

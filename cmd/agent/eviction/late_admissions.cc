@@ -1,0 +1,103 @@
+#include "cmd/agent/eviction/late_admissions.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/enroll/group_tokens.h"
+#include "cmd/agent/enroll/name_reuse.h"
+#include "cmd/agent/enroll/replacement.h"
+#include "cmd/agent/events/change_report.h"
+#include "cmd/agent/findings/daemon.h"
+#include "crypto/pki/removal.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+
+std::string LateAdmissions::Inputs() const {
+  const TrustStoreRef trust = env_.Trust();
+  if (TokenRevocationTimes(trust->record()).empty()) return {};
+  return absl::StrCat(trust->record().Digest(), " ", env_.View()->set_hash.low, " ",
+                      context_.is_evicted());
+}
+
+bool LateAdmissions::IsDue() { return env_.IsResponsive() && Inputs() != inputs_; }
+
+std::vector<LateAdmissions::LateHost> LateAdmissions::FindLateHosts(const Issuer& issuer,
+                                                                    const ClusterRecord& record) {
+  const Revocations revocations = TokenRevocationTimes(record);
+  const auto add_if_late = [&](const std::string& name, const CertificateRef& certificate,
+                               std::vector<LateHost>* hosts) {
+    if (certificate == nullptr) return;
+    const GroupMark mark = GroupMarkOf(*certificate);
+    const auto revoked = revocations.find(mark.token);
+    if (revoked == revocations.end() || mark.token_used_unix_ms < revoked->second) return;
+    hosts->push_back({name, mark.token, AdmittedMs(*certificate)});
+  };
+  // A host has the cluster key from its admission on, even if it never becomes a member.
+  if (std::exchange(scanned_for_, revocations) != revocations) {
+    issued_.clear();
+    for (const std::string& name : issuer.IssuedNames()) {
+      add_if_late(name, issuer.LastIssued(name), &issued_);
+    }
+  }
+  std::vector<LateHost> hosts = issued_;
+  for (const auto& [name, used] : env_.MemberCertificates()) add_if_late(name, used, &hosts);
+  return hosts;
+}
+
+// All issuers sign the same facts, so that they order only one change of the key.
+absl::StatusOr<std::string> LateAdmissions::SignLines(const Issuer& issuer,
+                                                      const ClusterRecord& record,
+                                                      const LateHost& host) {
+  const CertificateIdentity member{context_.cluster, CertificateRole::kNode, host.name};
+  SOTTO_ASSIGN_OR_RETURN(const std::string eviction, issuer.EvictUntil(member, host.admitted_ms));
+  const Removal former = FindRemoval(record, host.name).value_or(Removal());
+  const Removal removal{host.name, host.admitted_ms, std::max(former.rekey + 1, host.admitted_ms),
+                        former.has_store_access || keys_.SharesStoreWith(host.name)};
+  SOTTO_ASSIGN_OR_RETURN(const std::string entry,
+                         issuer.SignEntry(context_.cluster, EntryFor(removal, record)));
+  return eviction + entry;
+}
+
+absl::Status LateAdmissions::Evict(const Issuer& issuer, const ClusterRecord& record,
+                                   const LateHost& host) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignLines(issuer, record, host));
+  if (env_.AdmittedMsOf(host.name) > host.admitted_ms) {
+    // A later host has the name. It must be neither forgotten nor announced as evicted.
+    SOTTO_RETURN_IF_ERROR(PublishLines(env_, lines));
+  } else {
+    SOTTO_RETURN_IF_ERROR(evictor_.Evict({.name = host.name, .line = lines}).status());
+  }
+  ReportChange(env_, absl::StrCat("evicted the host that joined as ", host.name, " with token ",
+                                  host.token, " after that token was revoked"));
+  return absl::OkStatus();
+}
+
+bool LateAdmissions::Step() {
+  const std::string inputs = Inputs();
+  std::vector<HealthNote> failures;
+  const absl::StatusOr<Issuer> issuer = context_.OpenIssuer();
+  if (issuer.ok() && !context_.is_evicted()) {
+    const TrustStoreRef trust = env_.Trust();
+    const ClusterRecord& record = trust->record();
+    for (const LateHost& host : FindLateHosts(*issuer, record)) {
+      const int64_t revoked_ms =
+          std::max(record.evictions().UntilMs(host.name), SupersededUntilMs(record, host.name));
+      if (host.admitted_ms <= revoked_ms || host.name == context_.name) continue;
+      const absl::Status evicted = Evict(*issuer, record, host);
+      if (evicted.ok()) return true;
+      failures = {findings::kLateHostNotEvicted.Note(host.name, evicted.message())};
+    }
+  }
+  inputs_ = failures.empty() ? inputs : "";
+  const MutexLock lock(mutex_);
+  failures_ = std::move(failures);
+  return false;
+}
+
+void LateAdmissions::AddNotes(std::vector<HealthNote>* notes) const {
+  const MutexLock lock(mutex_);
+  notes->insert(notes->end(), failures_.begin(), failures_.end());
+}
+
+}  // namespace sotto
