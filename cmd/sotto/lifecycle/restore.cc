@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <filesystem>
 #include <memory>
@@ -228,10 +229,15 @@ absl::StatusOr<int> RunRestore(Context& context, RestoreFlags flags) {
   }
   AwaitLocks(context, flags, place);
   const Config::Node& node = plan.config.node;
+  const auto to_json = [](const std::vector<std::string>& ids) {
+    return boost::json::array(ids.begin(), ids.end());
+  };
   const boost::json::object data{{"cluster", node.cluster},
                                  {"node", node.name},
                                  {"config", place.config},
                                  {"started", !flags.no_start},
+                                 {"revoked_tokens", to_json(plan.revoked_tokens)},
+                                 {"valid_group_tokens", to_json(plan.valid_group_tokens)},
                                  {"changed", true}};
   return PrintDone(
       context, LocalEnvelope("sotto.restore/1", data),
@@ -247,7 +253,8 @@ void AddRestore(Verb& root) {
   root.Sub("restore", "Restore a node from a backup and start it")
       .Details(
           "The original node must not be running. The backup is checked before anything is "
-          "written. A host that already has a node is refused; run `sotto reset` first. The exit "
+          "written. A host that already has a node is refused; run `sotto reset` first. Join "
+          "tokens without a group are revoked, and the valid group tokens are listed. The exit "
           "status is 3 if the files were restored but sottod cannot start.")
       .Word("FILE", &flags->file, true, "File from `sotto backup`, or - for standard input")
       .Text("--dir", &flags->dir, "DIR", "Keep all files in DIR and run without systemd")

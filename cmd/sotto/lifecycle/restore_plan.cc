@@ -3,17 +3,21 @@
 #include <cstdlib>
 #include <filesystem>
 #include <map>
+#include <optional>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "cmd/agent/enroll/invitations.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/schema.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/bytes.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -101,6 +105,30 @@ absl::StatusOr<std::string> PemOf(const Archive& archive, const std::string& ent
   return std::string(pem->view().begin(), pem->view().end());
 }
 
+// Returns the `invitations` file to restore. A damaged one stays as it is, and admits no host.
+std::string RestoreTokens(const std::string& saved, RestorePlan* plan) {
+  const std::optional<Invitations::Restored> restored = Invitations::Restore(saved, UnixSeconds());
+  if (!restored) return saved;
+  for (const TokenInfo& token : restored->revoked) plan->revoked_tokens.push_back(token.id);
+  if (!plan->revoked_tokens.empty()) {
+    plan->notes.push_back(absl::StrCat(
+        "Revoked the join tokens without a group, because the backup lacks their later uses: ",
+        absl::StrJoin(plan->revoked_tokens, ", "), ". Create new ones with `sotto invite`."));
+  }
+  std::vector<std::string> described;
+  for (const TokenInfo& token : restored->group_tokens) {
+    plan->valid_group_tokens.push_back(token.id);
+    described.push_back(absl::StrCat(token.id, " (", token.group, ")"));
+  }
+  if (!described.empty()) {
+    plan->notes.push_back(absl::StrCat(
+        "These group tokens stay valid, unless another member has stored their revocation: ",
+        absl::StrJoin(described, ", "),
+        ". If one was revoked after the backup, run `sotto invite --revoke ID`."));
+  }
+  return restored->file;
+}
+
 void AddFiles(const Archive& archive, const HostPlace& place, RestorePlan* plan) {
   constexpr std::string_view kState = "state/";
   for (const auto& [name, content] : archive) {
@@ -108,7 +136,9 @@ void AddFiles(const Archive& archive, const HostPlace& place, RestorePlan* plan)
     const std::string path = name.starts_with(kState)
                                  ? place.state_dir + "/" + name.substr(kState.size())
                                  : place.folder + "/" + name;
-    if (!name.starts_with("conf.d/") || !FileExists(path)) {
+    if (name == EntryOf(StateFile::kInvitations)) {
+      plan->files.emplace_back(path, RestoreTokens(content, plan));
+    } else if (!name.starts_with("conf.d/") || !FileExists(path)) {
       plan->files.emplace_back(path, content);
     } else if (ReadPlainFile(path).value_or("") != content) {
       plan->notes.push_back("Kept this host's " + path + ", which differs from the backup.");

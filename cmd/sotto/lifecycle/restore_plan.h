@@ -20,7 +20,8 @@ struct RestorePlan {
   // Path and content. Every path is below place.folder or place.state_dir, whatever paths the
   // saved configuration names. The configuration file is last, because it marks the host as set up.
   std::vector<std::pair<std::string, std::string>> files;
-  std::vector<std::string> notes;  // what differs from the backup
+  std::vector<std::string> notes;  // what differs from the backup, and the tokens that stay valid
+  std::vector<std::string> revoked_tokens, valid_group_tokens;  // their ids
 };
 
 // Checks the certificates, the node's key and the database, and that `state_dir` belongs to the

@@ -19,8 +19,13 @@
 
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/invitations.h"
+#include "cmd/agent/enroll/invite.pb.h"
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/sotto/lifecycle/archive.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "store/files/state_directory.h"
 #include "tests/cmd/sotto/fake_daemon.h"
 #include "tests/support/read_file.h"
@@ -288,6 +293,41 @@ TEST_F(Lifecycle, BadBackupsAreRefusedBeforeAnythingIsWritten) {
     EXPECT_THAT(Restore("b").err, HasSubstr("BACKUP_INVALID")) << i;
     ASSERT_FALSE(fs::exists(Path("b")) || fs::exists(Path("x"))) << i;
   }
+}
+
+TEST_F(Lifecycle, ARestoreRevokesTokensWithoutAGroupAndListsTheValidGroupTokens) {
+  const int64_t now_s = UnixSeconds();
+  Invitations saved(Path("a/state"));
+  const InviteToken plain = saved.Add({}, {*ParseEndpoint("127.0.0.1:7950")}, now_s).value();
+  InviteToken valid, revoked;
+  valid.secret.fill(1);
+  revoked.secret.fill(2);
+  std::vector<invite::GroupToken> entries;
+  for (const InviteToken* token : {&valid, &revoked}) {
+    invite::GroupToken& entry = entries.emplace_back();
+    entry.set_secret_hash(SecretHashOf(*token));
+    entry.set_group("web");
+    entry.set_ends_unix_s(now_s + 3'600);
+    entry.set_revoked(token == &revoked);
+  }
+  const auto decrypt = [](const invite::GroupToken&) { return "key"; };
+  ASSERT_TRUE(saved.CopyGroupTokens(entries, decrypt, {}, now_s).ok());
+  Write("backup", Backup("a"));
+
+  const RunResult result = Restore("b");
+  ASSERT_EQ(result.exit, 0) << result.err;
+  EXPECT_THAT(result.err, HasSubstr(TokenIdOf(plain)));
+  EXPECT_THAT(result.err, HasSubstr(TokenIdOf(valid)));
+  EXPECT_THAT(result.err, Not(HasSubstr(TokenIdOf(revoked))));
+  const auto check = [&](const InviteToken& token) {
+    const std::string secret(token.secret.begin(), token.secret.end());
+    return Invitations(Path("b/state")).Check(secret, {"web-1", "key"}, now_s).status();
+  };
+  EXPECT_EQ(ErrorCode(check(plain)), "TOKEN_ENDED");
+  EXPECT_TRUE(check(valid).ok());
+  // An interrupted restore can be repeated only if it writes the same files.
+  const std::string file = Files("a").at("state/invitations");
+  EXPECT_EQ(Invitations::Restore(file, now_s + 86'400)->file, Files("b").at("state/invitations"));
 }
 
 TEST_F(Lifecycle, ARestoreSkipsTransientFiles) {
