@@ -23,6 +23,8 @@
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
+#include "store/ignored_tables.h"
+#include "store/schema.h"
 #include "store/sql/mysql_sql.h"
 #include "store/sql/postgres_sql.h"
 #include "store/sql/sqlite_sql.h"
@@ -209,9 +211,14 @@ absl::StatusOr<std::shared_ptr<Database>> OpenDatabase(std::string_view url,
 }
 
 absl::Status CheckStore(Database& database, bool create) {
-  const absl::Status status = CheckSystemsTable(database);
-  if (ErrorCode(status) != codes::kDbTableMissing || !create) return status;
-  return CreateSystemsTable(database);
+  absl::Status status = CheckSystemsTable(database);
+  if (ErrorCode(status) != codes::kDbTableMissing) return status;
+  if (create) status = CreateSystemsTable(database);
+  if (create && !IsNotAllowed(status)) return status;
+  const std::optional<TableAdvice> other = FindOtherSystemsTables(database);
+  if (!other) return status;
+  return CodedError(absl::StatusCode::kNotFound, codes::kDbTableMissing,
+                    absl::StrCat(status.message(), "; ", other->Text()));
 }
 
 absl::StatusOr<std::unique_ptr<SystemsTable>> OpenSystemsTable(std::string_view url,

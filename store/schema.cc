@@ -53,18 +53,25 @@ constexpr char kDiscovery[] =
 // Mattermost's numbers and columns are older than we are; ours have names that compare by bytes.
 constexpr char kMysqlSuffix[] = " CHARACTER SET utf8mb4 COLLATE utf8mb4_bin";
 
-// The statements of step `version`; each may run again.
-std::vector<std::string> StepOf(SqlDialect dialect, int64_t version) {
-  std::vector<std::string> out;
-  if (version == 1) out = {kKeys, kMembers, kHistory, kMoves, kDiscovery};
-  for (std::string& sql : out) {
-    if (dialect == SqlDialect::kMysql) sql += kMysqlSuffix;
+// The tables of step `version`.
+std::vector<TableDefinition> StepOf(SqlDialect dialect, int64_t version) {
+  std::vector<TableDefinition> out;
+  if (version == 1) {
+    out = {{"ClusterKeys", kKeys},
+           {"ClusterMembers", kMembers},
+           {"ClusterKeyHistory", kHistory},
+           {"ClusterMoves", kMoves},
+           {"ClusterDiscovery", kDiscovery}};
+  }
+  for (TableDefinition& table : out) {
+    if (dialect == SqlDialect::kMysql) table.create_sql += kMysqlSuffix;
   }
   return out;
 }
 
-std::string Bookkeeping(SqlDialect dialect) {
-  return absl::StrCat(kBookkeeping, dialect == SqlDialect::kMysql ? kMysqlSuffix : "");
+TableDefinition Bookkeeping(SqlDialect dialect) {
+  return {"SottoSchema",
+          absl::StrCat(kBookkeeping, dialect == SqlDialect::kMysql ? kMysqlSuffix : "")};
 }
 
 std::string RecordOf(SqlDialect dialect) {
@@ -86,17 +93,15 @@ absl::Status Newer(Database& database, int64_t found, int64_t known) {
                               "; nothing was changed"));
 }
 
-absl::Status RunDdl(SqlTransaction& transaction, const std::string& sql) {
-  const absl::Status status = transaction.Run(sql).status();
-  if (ErrorCode(status) == codes::kDbPermission || ErrorCode(status) == codes::kDbReadOnly) {
-    return CodedError(absl::StatusCode::kPermissionDenied, codes::kSchemaNotAllowed,
-                      absl::StrCat(std::string(status.message()), "; the database owner must run: ",
-                                   sql, "; `sotto store schema` prints the SQL for all tables"));
-  }
-  // PostgreSQL, where the same table is made by others who know no lock of ours.
-  if (ErrorCode(status) != codes::kDbDuplicate) return status;
-  return DbError(absl::StatusCode::kAborted, codes::kDbConflict, transaction.where(),
-                 "another process is creating the same table");
+absl::Status CreateOwnTables(SqlTransaction& transaction,
+                             const std::vector<TableDefinition>& tables) {
+  const absl::Status status = CreateUnresolvedTables(transaction, tables);
+  const std::string code = ErrorCode(status);
+  if (code != codes::kDbPermission && code != codes::kDbReadOnly) return status;
+  return CodedError(absl::StatusCode::kPermissionDenied, codes::kSchemaNotAllowed,
+                    absl::StrCat(status.message(),
+                                 "; the database owner must create sotto's tables with the SQL "
+                                 "from `sotto store schema`"));
 }
 
 // Until the transaction's end; on MySQL, where statements like ours end transactions, until
@@ -130,14 +135,12 @@ void Unlock(SqlTransaction& transaction) {
 }
 
 absl::Status DoSteps(Database& database, SqlTransaction& transaction, int64_t version) {
-  SOTTO_RETURN_IF_ERROR(RunDdl(transaction, Bookkeeping(transaction.dialect())));
+  SOTTO_RETURN_IF_ERROR(CreateOwnTables(transaction, {Bookkeeping(transaction.dialect())}));
   SOTTO_ASSIGN_OR_RETURN(int64_t done, VersionIn(transaction));
   if (done > version) return Newer(database, done, version);
   while (done < version) {
     ++done;
-    for (const std::string& sql : StepOf(transaction.dialect(), done)) {
-      SOTTO_RETURN_IF_ERROR(RunDdl(transaction, sql));
-    }
+    SOTTO_RETURN_IF_ERROR(CreateOwnTables(transaction, StepOf(transaction.dialect(), done)));
     SOTTO_RETURN_IF_ERROR(
         transaction.Run(RecordOf(transaction.dialect()), {done, UnixMillis()}).status());
   }
@@ -168,11 +171,8 @@ absl::Status EnsureSchema(Database& database, SqlTime deadline, int64_t version)
 absl::Status CreateMissingTables(Database& database, SqlTime deadline) {
   SOTTO_RETURN_IF_ERROR(CheckStore(database, /*create=*/true));
   SOTTO_RETURN_IF_ERROR(EnsureSchema(database, deadline));
-  const auto create = [](SqlTransaction& transaction) -> absl::Status {
-    for (const std::string& sql : StepOf(transaction.dialect(), 1)) {
-      SOTTO_RETURN_IF_ERROR(RunDdl(transaction, sql));
-    }
-    return absl::OkStatus();
+  const auto create = [](SqlTransaction& transaction) {
+    return CreateOwnTables(transaction, StepOf(transaction.dialect(), 1));
   };
   return database.Transact(SqlMode::kLocked, create, deadline);
 }
@@ -183,32 +183,23 @@ bool IsNotAllowed(const absl::Status& status) {
          code == codes::kDbReadOnly;
 }
 
-std::string SchemaSql(SqlDialect dialect) {
-  std::string out = absl::StrCat(SystemsTableSql(dialect), ";\n", Bookkeeping(dialect), ";\n");
-  const std::string record = RecordOf(dialect);
+std::vector<TableDefinition> AllTables(SqlDialect dialect) {
+  std::vector<TableDefinition> tables = {{"Systems", SystemsTableSql(dialect)},
+                                         Bookkeeping(dialect)};
   for (int64_t version = 1; version <= kSchemaVersion; ++version) {
-    for (const std::string& sql : StepOf(dialect, version)) absl::StrAppend(&out, sql, ";\n");
-    // The moment of a step done by hand is not known to a text.
-    std::string filled = record;
-    filled.replace(filled.find('?'), 1, absl::StrCat(version));
-    filled.replace(filled.find('?'), 1, "0");
-    absl::StrAppend(&out, filled, ";\n");
+    for (const TableDefinition& table : StepOf(dialect, version)) tables.push_back(table);
   }
-  return out;
+  return tables;
 }
 
-std::string SchemaGrants(SqlDialect dialect, std::string_view role) {
-  if (dialect == SqlDialect::kSqlite) return "";
-  const bool is_mysql = dialect == SqlDialect::kMysql;
-  const char quote = is_mysql ? '\'' : '"';
-  std::string name(1, quote);
-  for (const char c : role) name.append(c == quote ? 2 : 1, c);
-  name += quote;
-  std::string out = absl::StrCat("GRANT SELECT, INSERT, UPDATE ON Systems TO ", name,
-                                 is_mysql ? "@'%';\n" : ";\n");
-  for (const char* table : kSchemaTables) {
-    absl::StrAppend(&out, "GRANT SELECT, INSERT, UPDATE, DELETE ON ", table, " TO ", name,
-                    is_mysql ? "@'%';\n" : ";\n");
+std::string RecordVersionsSql(SqlDialect dialect) {
+  std::string out;
+  for (int64_t version = 1; version <= kSchemaVersion; ++version) {
+    // The moment of a step done by hand is not known to a text.
+    std::string filled = RecordOf(dialect);
+    filled.replace(filled.find('?'), 1, absl::StrCat(version));
+    filled.replace(filled.find('?'), 1, "0");
+    absl::StrAppend(&out, filled, ";");
   }
   return out;
 }

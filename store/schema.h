@@ -15,12 +15,13 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "store/sql/database.h"
 #include "store/sql/sql.h"
+#include "store/table_creation.h"
 
 namespace sotto {
 
@@ -38,8 +39,8 @@ absl::StatusOr<int64_t> ReadSchemaVersion(Database& database, SqlTime deadline);
 // Does the steps that are missing, up to `version`. A role that may only read is enough where none
 // is missing.
 //   FAILED_PRECONDITION SCHEMA_NEWER        a later release has been here; nothing was touched
-//   PERMISSION_DENIED   SCHEMA_NOT_ALLOWED  this role may not make tables; the message holds the
-//                                           first statement that failed, SchemaSql has all of them
+//   PERMISSION_DENIED   SCHEMA_NOT_ALLOWED  this role may not make tables, or a new table would
+//                                           hide one from another role
 //   and the codes of sql.h
 absl::Status EnsureSchema(Database& database, SqlTime deadline, int64_t version = kSchemaVersion);
 
@@ -51,12 +52,11 @@ absl::Status CreateMissingTables(Database& database, SqlTime deadline);
 // is all that it can use.
 bool IsNotAllowed(const absl::Status& status);
 
-// Every statement from nothing to kSchemaVersion, for an administrator to run by hand: running it
-// again changes nothing.
-std::string SchemaSql(SqlDialect dialect);
+// Systems, and all tables of kSchemaVersion.
+std::vector<TableDefinition> AllTables(SqlDialect dialect);
 
-// What lets `role` use tables that somebody else has made; empty on SQLite.
-std::string SchemaGrants(SqlDialect dialect, std::string_view role);
+// The statements that record all steps as done.
+std::string RecordVersionsSql(SqlDialect dialect);
 
 }  // namespace sotto
 

@@ -7,6 +7,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/sql/sql_internal.h"
+#include "store/table_creation.h"
 
 namespace sotto {
 namespace {
@@ -140,13 +141,9 @@ std::string SystemsTableSql(SqlDialect dialect) {
 }
 
 absl::Status CreateSystemsTable(Database& database) {
-  return database.Transact(SqlMode::kLocked, [](SqlTransaction& transaction) -> absl::Status {
-    const std::string sql = SystemsTableSql(transaction.dialect());
-    const absl::Status status = transaction.Run(sql).status();
-    if (ErrorCode(status) != codes::kDbDuplicate) return status;
-    // PostgreSQL, where two make it at the same time.
-    return DbError(absl::StatusCode::kAborted, codes::kDbConflict, transaction.where(),
-                   "another process created the Systems table at the same time");
+  return database.Transact(SqlMode::kLocked, [](SqlTransaction& transaction) {
+    return CreateUnresolvedTables(transaction,
+                                  {{"Systems", SystemsTableSql(transaction.dialect())}});
   });
 }
 

@@ -2,13 +2,15 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
-#include <sstream>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "store/schema.h"
+#include "store/schema_script.h"
+#include "store/table_creation.h"
 #include "tests/store/store_under_test.h"
 #include "tests/support/status_matchers.h"
 
@@ -32,6 +34,17 @@ std::string MattermostDiscovery() {
              : "CREATE TABLE clusterdiscovery (id VARCHAR(26) PRIMARY KEY, type VARCHAR(64), "
                "clustername VARCHAR(64), hostname VARCHAR(512), gossipport INTEGER, port INTEGER, "
                "createat BIGINT, lastpingat BIGINT)";
+}
+
+void RunSchemaScript(const std::string& database, const std::string& url) {
+  const std::string script = SchemaScript(ParseStoreUrl(url).value());
+  const auto session = Store().Session(database);
+  if (Store().dialect() == SqlDialect::kPostgres) {
+    session->Run(script);
+    return;
+  }
+  const std::vector<std::string> statements = absl::StrSplit(script, ';', absl::SkipWhitespace());
+  for (const std::string& sql : statements) session->Run(sql);
 }
 
 TEST(SchemaConformance, MakesTheTablesOnce) {
@@ -98,9 +111,7 @@ TEST(SchemaConformance, ANewerOneIsLeftAlone) {
 TEST(SchemaConformance, CompletesWhatWasBegun) {
   const std::string database = NewStore();
   const auto session = Store().Session(database);
-  std::istringstream lines(SchemaSql(Store().dialect()));
-  std::string line;
-  for (int i = 0; i < 3 && std::getline(lines, line, ';'); ++i) session->Run(line);
+  for (size_t i = 0; i < 3; ++i) session->Run(AllTables(Store().dialect())[i].create_sql);
   SOTTO_ASSERT_OK(EnsureSchema(*OpenBase(database), Soon()));
   EXPECT_EQ(session->Run("SELECT count(*) FROM ClusterKeyHistory"), "0");
   EXPECT_EQ(session->Run("SELECT max(Version) FROM SottoSchema"), std::to_string(kSchemaVersion));
@@ -108,11 +119,7 @@ TEST(SchemaConformance, CompletesWhatWasBegun) {
 
 TEST(SchemaConformance, TheTextDoesTheSameByHand) {
   const std::string database = NewStore();
-  const auto session = Store().Session(database);
-  for (int round = 0; round < 2; ++round) {
-    std::istringstream lines(SchemaSql(Store().dialect()));
-    for (std::string line; std::getline(lines, line, ';') && line != "\n";) session->Run(line);
-  }
+  for (int round = 0; round < 2; ++round) RunSchemaScript(database, Store().Url(database));
   if (DatabaseServer* server = Store().server(); server != nullptr) {
     // A role that may only read finds nothing to do.
     auto reader =
@@ -132,27 +139,51 @@ TEST(SchemaConformance, ARoleThatMayMakeNoTablesIsToldWhatToRun) {
   SOTTO_ASSERT_OK(reader);
   const absl::Status status = EnsureSchema(**reader, Soon());
   EXPECT_THAT(status, HasCode("SCHEMA_NOT_ALLOWED"));
-  EXPECT_NE(status.message().find("CREATE TABLE IF NOT EXISTS SottoSchema"),
-            absl::string_view::npos)
-      << status;
+  EXPECT_NE(status.message().find("sotto store schema"), absl::string_view::npos) << status;
   EXPECT_EQ(std::string(status.message()).rfind((*reader)->display_url()), 0U) << status;
   // With the bookkeeping there, it is the next one.
-  std::istringstream lines(SchemaSql(Store().dialect()));
-  std::string first;
-  std::getline(lines, first, ';');
-  Store().Session(database)->Run(first);
+  Store().Session(database)->Run(AllTables(Store().dialect())[1].create_sql);
   const absl::Status next = EnsureSchema(**reader, Soon());
   EXPECT_THAT(next, HasCode("SCHEMA_NOT_ALLOWED"));
   // All of them, as `sotto store schema` prints them: then the role has what it needs.
-  std::istringstream all(SchemaSql(Store().dialect()) +
-                         SchemaGrants(Store().dialect(), DatabaseServer::kReader));
-  const auto owner = Store().Session(database);
-  for (std::string sql; std::getline(all, sql, ';') && sql != "\n";) owner->Run(sql);
+  RunSchemaScript(database, server->SocketUrl(database, DatabaseServer::kReader));
   SOTTO_EXPECT_OK(EnsureSchema(**reader, Soon()));
   const auto write = [](SqlTransaction& transaction) {
     return transaction.Run("DELETE FROM ClusterMoves").status();
   };
   SOTTO_EXPECT_OK((*reader)->Transact(SqlMode::kWrite, write));
+}
+
+TEST(SchemaConformance, AViewCountsAsTheTable) {
+  const std::string database = NewStore(/*table=*/false);
+  const auto session = Store().Session(database);
+  session->Run("CREATE TABLE Settings (Name VARCHAR(64) PRIMARY KEY, Value VARCHAR(1024))");
+  session->Run("INSERT INTO Settings VALUES ('Version', '9')");
+  session->Run("CREATE VIEW Systems AS SELECT Name, Value FROM Settings");
+  session->Run("CREATE VIEW ClusterDiscovery AS SELECT Name AS Id FROM Settings");
+  const auto base = OpenBase(database);
+  SOTTO_EXPECT_OK(CreateSystemsTable(*base));
+  SOTTO_EXPECT_OK(CreateMissingTables(*base, Soon()));
+  RunSchemaScript(database, Store().Url(database));
+  EXPECT_EQ(session->Run("SELECT Value FROM Systems"), "9");
+  EXPECT_EQ(session->Run("SELECT Id FROM ClusterDiscovery"), "Version");
+}
+
+TEST(SchemaConformance, ThePrivilegeTestCreatesNothing) {
+  const std::string database = NewStore(/*table=*/false);
+  const auto base = OpenBase(database);
+  SOTTO_EXPECT_OK(CheckMayCreateTables(*base));
+  EXPECT_THAT(CheckSystemsTable(*base), HasCode("DB_TABLE_MISSING"));
+  const auto read = [](SqlTransaction& transaction) {
+    return transaction.Run("SELECT 1 FROM SottoSchema").status();
+  };
+  EXPECT_THAT(base->Transact(SqlMode::kRead, read), HasCode("DB_TABLE_MISSING"));
+  DatabaseServer* server = Store().server();
+  if (server == nullptr) return;
+  auto reader =
+      OpenDatabase(server->SocketUrl(database, DatabaseServer::kReader), server->Options());
+  SOTTO_ASSERT_OK(reader);
+  EXPECT_THAT(CheckMayCreateTables(**reader), HasCode("DB_PERMISSION"));
 }
 
 TEST(SqlText, IsRightInEachDialect) {

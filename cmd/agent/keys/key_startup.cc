@@ -28,6 +28,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "store/data_load.h"
+#include "store/ignored_tables.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/systems_table.h"
@@ -158,6 +159,14 @@ bool StartWithWithheldKeys(const KeyStartup& start, bool probes, FirstKeys* keys
   return true;
 }
 
+void LogKeyCreated(const LogSink& log, Database& database, KeyId id, const std::string& row) {
+  log({LogLevel::kInfo,
+       "key_created",
+       {{"key", ToString(id)}, {"row", row}, {"store", database.display_url()}}});
+  if (const auto other = FindOtherSystemsTables(database))
+    log({LogLevel::kWarn, "systems_table_ignored", {{"message", other->Text()}}});
+}
+
 // Reads the key from the Systems row. Creates a missing key if this node is allowed to.
 absl::StatusOr<StoredKey> KeyOfSystems(const KeyStartup& start, const FirstKeys& keys) {
   const AgentConfig& config = start.config;
@@ -179,11 +188,7 @@ absl::StatusOr<StoredKey> KeyOfSystems(const KeyStartup& start, const FirstKeys&
                      " may belong to another program. The database was probably restored from an "
                      "old backup"));
   }
-  if (key.created) {
-    log({LogLevel::kInfo,
-         "key_created",
-         {{"key", ToString(key.key->id())}, {"row", key.row}, {"store", systems.DisplayUrl()}}});
-  }
+  if (key.created) LogKeyCreated(log, *keys.database, key.key->id(), key.row);
   if (key.created && !config.gossip.join.empty() && IsLocalServer(config.store.url)) {
     log({LogLevel::kWarn,
          "key_may_be_alone",
@@ -271,10 +276,7 @@ absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys, KeyTab
   if (!is_stored) return absl::OkStatus();
   SkipLockGate(start.config, *keys.database);
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.ReadWith({}));
-  start.log(
-      {LogLevel::kInfo,
-       "key_created",
-       {{"key", ToString(key->id())}, {"row", rows.row}, {"store", keys.database->display_url()}}});
+  LogKeyCreated(start.log, *keys.database, key->id(), rows.row);
   return absl::OkStatus();
 }
 

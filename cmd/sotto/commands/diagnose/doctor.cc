@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "cmd/agent/settings.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
@@ -38,6 +39,9 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
+#include "store/cluster_key.h"
+#include "store/ignored_tables.h"
+#include "store/open_store.h"
 
 namespace sotto::cli {
 namespace {
@@ -433,11 +437,31 @@ class Doctor {
       }
     }
     if (store.ok) {
-      return {
-          Level::kOk, url + ", read in " + HumanDuration(store.read_ms.value_or(0) / 1'000), {}};
+      return LookAtTables(url,
+                          url + ", read in " + HumanDuration(store.read_ms.value_or(0) / 1'000));
     }
     const std::string& code = store.code;
     return {Level::kFailure, code + ": " + store.message, "sotto explain " + code, code};
+  }
+
+  // It uses its own connection, so it also works with an older daemon. The config check reports
+  // why a connection fails.
+  Finding LookAtTables(const std::string& url, const std::string& text) {
+    if (url.starts_with("sqlite")) return {Level::kOk, text, {}};
+    const Finding unchecked{Level::kOk, text + "; could not check for hidden tables", {}};
+    const ConfigResult loaded = LoadConfigured(context_);
+    if (!loaded.ok()) return unchecked;
+    const Config& config = loaded.config;
+    const auto database =
+        OpenDatabase(config.store.url, StoreOptionsOf(config, ServiceOwner(config)));
+    if (!database.ok() || (*database)->display_url() != url) return unchecked;
+    // With a KEK, the nodes would reject the application's unencrypted key.
+    const auto hidden = FindHiddenTables(
+        **database, config.encryption.kek.empty() ? "" : ClusterKeyRowOf(config.node.cluster));
+    if (!hidden.ok()) return unchecked;
+    if (hidden->has_value()) return {Level::kWarning, (*hidden)->problem, (*hidden)->fix};
+    const std::optional<TableAdvice> other = FindOtherSystemsTables(**database);
+    return {Level::kOk, other ? text + "; " + other->problem : text, {}};
   }
 
   Finding LookAtClock() {

@@ -23,7 +23,7 @@
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "store/open_store.h"
-#include "store/schema.h"
+#include "store/schema_script.h"
 #include "store/tables/store_copy.h"
 
 namespace sotto::cli {
@@ -155,7 +155,7 @@ absl::StatusOr<int> PrintSchema(Context& context, const std::string& given) {
     text = config->store.url;
   }
   SOTTO_ASSIGN_OR_RETURN(const auto url, ParseStoreUrl(text));
-  const std::string sql = SchemaSql(url.dialect) + SchemaGrants(url.dialect, url.user);
+  const std::string sql = SchemaScript(url);
   const json::value envelope =
       LocalEnvelope("sotto.store_schema/1", {{"store", url.display}, {"sql", sql}});
   return PrintOne(context, envelope, [&](std::ostream& out) { out << sql; });

@@ -41,11 +41,12 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
+#include "store/ignored_tables.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/sql/store_url.h"
-#include "store/systems_rows.h"
 #include "store/systems_table.h"
+#include "store/table_creation.h"
 #include "store/tables/key_table.h"
 
 namespace sotto::cli {
@@ -213,8 +214,7 @@ std::optional<std::string> ReportExistingKey(Context& context, const Config& con
 
 void WarnIfTablesCannotBeCreated(Context& context, const Config& config, Database& database) {
   if (!IsServerStore(config) || !CheckStore(database, /*create=*/false).ok()) return;
-  // Systems exists, so this call only tests the privilege.
-  if (!IsNotAllowed(CreateSystemsTable(database))) return;
+  if (!IsNotAllowed(CheckMayCreateTables(database))) return;
   context.Note(
       "Warning: the database user may not create sotto's tables. The cluster can run without them, "
       "but it cannot rotate its key. Have the database owner run the SQL that this command prints: "
@@ -226,6 +226,8 @@ absl::Status PrepareKeyRow(Context& context, const Config& config,
                            const std::shared_ptr<Database>& database) {
   const std::string& cluster = config.node.cluster;
   const KeyPolicy policy = KeyPolicyOf(config, nullptr);
+  if (const auto other = FindOtherSystemsTables(*database))
+    context.Note("Warning: " + other->Text() + ".");
   if (ErrorCode(KeyTable(database, cluster).ReadWith({}).status()) == codes::kDbTableMissing) {
     // No cluster has run here.
     const std::optional<std::string> row = ReportExistingKey(context, config, database);

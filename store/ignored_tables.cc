@@ -1,0 +1,194 @@
+#include "store/ignored_tables.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "gossip/base/status_macros.h"
+#include "store/cluster_key.h"
+#include "store/table_creation.h"
+
+namespace sotto {
+namespace {
+
+// All names are quoted for SQL.
+struct IgnoredTable {
+  enum class Cause { kCase, kOtherDatabase, kNotInPath, kLaterInPath };
+
+  std::string name;
+  Cause cause = Cause::kCase;
+  // The other members are only for PostgreSQL.
+  std::string schema, role;
+  std::string used;          // the table that the role uses instead
+  std::string set_path_sql;  // puts `schema` first in the role's search path
+  bool is_hidden = false;    // by a table that sotto may have created
+};
+
+std::string TextAt(const SqlResult& result, size_t row, size_t column) {
+  const std::string* text = result.Text(row, column);
+  return text == nullptr ? "" : *text;
+}
+
+bool IsTrueAt(const SqlResult& result, size_t row, size_t column) {
+  const int64_t* number = result.Number(row, column);
+  return number != nullptr && *number == 1;
+}
+
+std::string HasOwnTablesSql(const char* schema) {
+  return absl::StrCat("EXISTS (SELECT 1 FROM pg_class WHERE relname = 'clusterkeys' AND ",
+                      "relnamespace = ", schema, ".oid)");
+}
+
+// If the name resolves to a view, an operator has chosen the table behind it.
+absl::StatusOr<std::vector<IgnoredTable>> ListOnPostgres(SqlTransaction& transaction,
+                                                         std::string_view table) {
+  // Here the ignored table is sotto's. The application's table must not be renamed.
+  const std::string is_leftover =
+      absl::StrCat(HasOwnTablesSql("n"), " AND (pg_relation_size(c.oid) = 0 OR NOT ",
+                   HasOwnTablesSql("un"), ")");
+  const std::string sql = absl::StrCat(
+      "SELECT format('%I.%I', n.nspname, c.relname), c.relname <> lower(c.relname), place IS NULL, "
+      "quote_ident(n.nspname), quote_ident(current_user), quote_ident(un.nspname) || '.' || "
+      "u.relname, format('ALTER ROLE %I IN DATABASE %I SET search_path = %I, %s;', session_user, "
+      "current_database(), n.nspname, replace(current_setting('search_path'), '\"$user\"', "
+      "quote_ident(session_user))), (place IS NOT NULL OR ",
+      RoleThatPrefersSql("un.nspname", "n.nspname"), " IS NOT NULL) AND c.relname = u.relname ",
+      "AND NOT (", is_leftover, ") FROM ", kPostgresTables,
+      " LEFT JOIN pg_class u ON u.oid = to_regclass(?) LEFT JOIN pg_namespace un ON un.oid = "
+      "u.relnamespace, array_position(current_schemas(false), n.nspname) place WHERE "
+      "lower(c.relname) = ? AND (u.oid IS NULL OR u.oid <> c.oid AND u.relkind <> 'v') ORDER BY "
+      "place, n.nspname, c.relname LIMIT 20");
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {table, table}));
+  std::vector<IgnoredTable> tables;
+  for (size_t row = 0; row < result.rows.size(); ++row) {
+    tables.push_back({.name = TextAt(result, row, 0),
+                      .cause = IsTrueAt(result, row, 1)   ? IgnoredTable::Cause::kCase
+                               : IsTrueAt(result, row, 2) ? IgnoredTable::Cause::kNotInPath
+                                                          : IgnoredTable::Cause::kLaterInPath,
+                      .schema = TextAt(result, row, 3),
+                      .role = TextAt(result, row, 4),
+                      .used = TextAt(result, row, 5),
+                      .set_path_sql = TextAt(result, row, 6),
+                      .is_hidden = IsTrueAt(result, row, 7)});
+  }
+  return tables;
+}
+
+absl::StatusOr<std::vector<IgnoredTable>> ListOtherSystems(SqlTransaction& transaction) {
+  if (transaction.dialect() == SqlDialect::kPostgres) return ListOnPostgres(transaction, "systems");
+  SOTTO_ASSIGN_OR_RETURN(
+      const SqlResult result,
+      transaction.Run("SELECT table_schema, table_name, table_schema = DATABASE(), "
+                      "@@lower_case_table_names <> 0, table_type = 'VIEW' FROM "
+                      "information_schema.tables WHERE LOWER(table_name) = 'systems' ORDER BY 3 "
+                      "DESC, 1, 2 LIMIT 20"));
+  std::vector<IgnoredTable> tables;
+  for (size_t row = 0; row < result.rows.size(); ++row) {
+    const std::string name = TextAt(result, row, 1);
+    const bool is_here = IsTrueAt(result, row, 2);
+    if (is_here && (name == "Systems" || IsTrueAt(result, row, 3))) {
+      if (IsTrueAt(result, row, 4)) return std::vector<IgnoredTable>();
+      continue;
+    }
+    IgnoredTable& table = tables.emplace_back();
+    table.name = absl::StrCat(TextAt(result, row, 0), ".", name);
+    table.cause = is_here ? IgnoredTable::Cause::kCase : IgnoredTable::Cause::kOtherDatabase;
+  }
+  return tables;
+}
+
+std::string WhyIgnored(const IgnoredTable& table) {
+  switch (table.cause) {
+    case IgnoredTable::Cause::kCase:
+      return "its name differs in letter case";
+    case IgnoredTable::Cause::kOtherDatabase:
+      return "store.url names another database";
+    case IgnoredTable::Cause::kNotInPath:
+      return absl::StrCat("the role ", table.role, " does not search that schema");
+    case IgnoredTable::Cause::kLaterInPath:
+      break;
+  }
+  return absl::StrCat("the role ", table.role, " finds ", table.used, " first");
+}
+
+std::string HowToUse(const IgnoredTable& table) {
+  if (table.cause == IgnoredTable::Cause::kCase) {
+    return "replace sotto's Systems table, if it exists, with a view of that table's columns Name "
+           "and Value";
+  }
+  if (table.cause == IgnoredTable::Cause::kOtherDatabase) return "name that database in store.url";
+  return absl::StrCat("have the database administrator run `", table.set_path_sql,
+                      "` and then the SQL from `sotto store schema`, and restart the nodes");
+}
+
+// The table is renamed, because an application with the same login may have written to it.
+std::string UnhideSql(const IgnoredTable& table, const std::string& name,
+                      std::string_view own_row) {
+  std::string sql;
+  if (table.cause == IgnoredTable::Cause::kNotInPath) {
+    sql = absl::StrCat(table.set_path_sql, " GRANT USAGE ON SCHEMA ", table.schema, " TO ",
+                       table.role, "; ");
+  }
+  const bool is_systems = name == "systems";
+  absl::StrAppend(&sql, "GRANT SELECT, INSERT, UPDATE", is_systems ? "" : ", DELETE", " ON ",
+                  table.name, " TO ", table.role, "; ");
+  if (is_systems && !own_row.empty()) {
+    const std::string row = absl::StrCat("'", std::string(own_row), "'");
+    absl::StrAppend(&sql, "INSERT INTO ", table.name, " (Name, Value) SELECT ", row,
+                    ", Value FROM ", table.used, " WHERE Name IN (", row, ", '",
+                    std::string(kClusterKeyRow), "') ORDER BY Name DESC LIMIT 1; ");
+  }
+  return absl::StrCat(sql, "ALTER TABLE ", table.used, " RENAME TO ", name, "_replaced;");
+}
+
+absl::StatusOr<std::optional<TableAdvice>> ReadHiddenTables(SqlTransaction& transaction,
+                                                            std::string_view own_row) {
+  std::vector<std::string> problems, names, repairs;
+  bool changes_path = false;
+  for (const char* name : {"systems", "clusterdiscovery"}) {
+    SOTTO_ASSIGN_OR_RETURN(const auto tables, ListOnPostgres(transaction, name));
+    const auto hidden = std::ranges::find_if(tables, &IgnoredTable::is_hidden);
+    if (hidden == tables.end()) continue;
+    problems.push_back(absl::StrCat(hidden->used, ", which hides ", hidden->name));
+    names.push_back(hidden->name);
+    repairs.push_back(UnhideSql(*hidden, name, own_row));
+    changes_path |= hidden->cause == IgnoredTable::Cause::kNotInPath;
+  }
+  if (problems.empty()) return std::nullopt;
+  return TableAdvice{
+      absl::StrCat("sotto uses ", absl::StrJoin(problems, ", and "),
+                   ". A key in a hidden table has no effect, and an application with the same "
+                   "search path does not see its rows"),
+      absl::StrCat(
+          "If the application should use ", absl::StrJoin(names, " and "),
+          ", have the database administrator run `", absl::StrJoin(repairs, " "), "`",
+          changes_path ? " and restart the nodes" : "",
+          ". Drop each renamed table once you have copied the application's rows from it")};
+}
+
+}  // namespace
+
+std::optional<TableAdvice> FindOtherSystemsTables(Database& database) {
+  // SQLite has one schema, and ignores letter case.
+  if (database.dialect() == SqlDialect::kSqlite) return std::nullopt;
+  const auto tables = TransactForValue(database, SqlMode::kRead, &ListOtherSystems);
+  if (!tables.ok() || tables->empty()) return std::nullopt;
+  std::vector<std::string> parts;
+  for (const IgnoredTable& table : *tables) {
+    parts.push_back(absl::StrCat(table.name, ", because ", WhyIgnored(table)));
+  }
+  return TableAdvice{
+      absl::StrCat("sotto does not use the table ", absl::StrJoin(parts, "; nor ")),
+      absl::StrCat("To use the key in ", tables->front().name, ", ", HowToUse(tables->front()))};
+}
+
+absl::StatusOr<std::optional<TableAdvice>> FindHiddenTables(Database& database,
+                                                            std::string_view own_row) {
+  if (database.dialect() != SqlDialect::kPostgres) return std::nullopt;
+  return TransactForValue(database, SqlMode::kRead, [own_row](SqlTransaction& transaction) {
+    return ReadHiddenTables(transaction, own_row);
+  });
+}
+
+}  // namespace sotto

@@ -1,0 +1,36 @@
+// Finds an application's tables that sotto does not use, although they have the name of one that it
+// does use.
+//
+// Threads: as Database. It only reads the catalog. Errors: those of sql.h.
+#ifndef SOTTO_STORE_IGNORED_TABLES_H_
+#define SOTTO_STORE_IGNORED_TABLES_H_
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "store/sql/database.h"
+
+namespace sotto {
+
+struct TableAdvice {
+  std::string problem;  // starts in lower case
+  std::string fix;
+
+  std::string Text() const { return problem + ". " + fix; }
+};
+
+// The Systems tables in other schemas, or with another letter case. The result is also empty if the
+// catalog cannot be read.
+std::optional<TableAdvice> FindOtherSystemsTables(Database& database);
+
+// The Systems and ClusterDiscovery tables that sotto's own tables hide on PostgreSQL. Releases up
+// to 0.9.0 could create those. If `own_row` is not empty, the fix copies the cluster's key to that
+// row, for a cluster that cannot use the application's key.
+absl::StatusOr<std::optional<TableAdvice>> FindHiddenTables(Database& database,
+                                                            std::string_view own_row);
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_IGNORED_TABLES_H_

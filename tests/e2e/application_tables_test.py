@@ -1,0 +1,323 @@
+"""Starts hosts and replicas on a database that has an application's tables."""
+
+import base64
+import os
+import pathlib
+import re
+import unittest
+
+from local_cluster import Cluster, Host, free_port, skip_without_root, temporary_directory
+from lock_databases import MariadbServer, PostgresServer
+from waiting import Failure, wait_for
+
+SHARED = "ClusterEncryptionKey"
+SYSTEMS = "(Name VARCHAR(64) PRIMARY KEY, Value VARCHAR(1024))"
+DISCOVERY = ("(Id VARCHAR(26) PRIMARY KEY, Type VARCHAR(64), ClusterName VARCHAR(64), Hostname "
+             "VARCHAR(512), GossipPort INTEGER, Port INTEGER, CreateAt BIGINT, LastPingAt BIGINT)")
+OWN_SCHEMA = "CREATE SCHEMA sotto AUTHORIZATION sotto"
+
+
+def new_key():
+    return base64.b64encode(os.urandom(32)).decode()
+
+
+class ServerCase(unittest.TestCase):
+    @classmethod
+    def start_server(cls, kind):
+        skip_without_root()
+        folder = cls.enterClassContext(temporary_directory())
+        os.chmod(folder, 0o755)
+        cls.server = kind(cls.enterClassContext(Cluster(folder)), pathlib.Path(folder, "db"))
+        cls.addClassCleanup(cls.server.crash)
+        cls.url = kind.url(cls.server.directory, "app")
+
+    def setUp(self):
+        self.cluster = self.enterContext(
+            Cluster(self.enterContext(temporary_directory()), profile="local"))
+        self.cluster.host("a").settings["store.poll"] = "200ms"
+        self.key = new_key()
+
+    def sql(self, script):
+        return self.server.sql(script).strip()
+
+    def add_systems(self, table):
+        self.sql(f"CREATE TABLE {table} {SYSTEMS};"
+                 f"INSERT INTO {table} VALUES ('Version', '9'), ('{SHARED}', '{self.key}')")
+
+    def init(self, start=True):
+        return self.cluster.init("a", "--store", self.url, start=start)
+
+    def schema_sql(self):
+        return self.cluster.local("a", "store", "schema", "--store", self.url)
+
+    def replica_command(self, name):
+        cluster, ca = self.cluster, f"{self.cluster.folder}/ca"
+        cluster.create_secrets(name)
+        cluster.place(name, Host(environment={
+            "SOTTO_NODE__CLUSTER": "edge", "SOTTO_NODE__NAME": name,
+            "SOTTO_NODE__STATE_DIR": str(cluster.home(name)),
+            "SOTTO_GOSSIP__BIND": f"127.0.0.1:{free_port()}", "SOTTO_STORE__URL": self.url,
+            "SOTTO_SYNC__TLS__CA": f"{ca}/ca.crt", "SOTTO_SYNC__TLS__CA_KEY": f"{ca}/ca.key",
+            "SOTTO_STORE__POLL": "200ms", "SOTTO_STORE__CREATE": "true"}))
+        return [cluster.programs.sottod], cluster.host(name).environment
+
+    def start_replica(self, name):
+        self.cluster.spawn(name, *self.replica_command(name))
+        wait_for(f"{name} answers", lambda: self.cluster.alive(name),
+                 details=self.cluster.log_tails)
+
+    def doctor(self, node="a"):
+        config = () if self.cluster.host(node).environment else ("--config",
+                                                                 self.cluster.config(node))
+        return self.cluster.data(node, *config, "doctor", "--only", "database")[0]
+
+    def wait_for_key(self, key):
+        query = (f"{self.FIND_TABLES} SELECT Name FROM ClusterKeys JOIN ClusterMembers ON "
+                 f"GenerationSealing = Generation WHERE Value = '{key}' ORDER BY Name")
+        wait_for("all nodes use the key", lambda: self.sql(query).split() == self.cluster.names,
+                 interval_s=0.2, details=self.cluster.log_tails)
+
+    def expect_follows(self, table):
+        self.wait_for_key(self.key)
+        key = new_key()
+        self.sql(f"UPDATE {table} SET Value = '{key}' WHERE Name = '{SHARED}'")
+        self.wait_for_key(key)
+
+
+class PostgresTest(ServerCase):
+    FIND_TABLES = "SET search_path = sotto, chat, public;"
+
+    @classmethod
+    def setUpClass(cls):
+        cls.start_server(PostgresServer)
+        cls.server.sql("CREATE ROLE app LOGIN")
+
+    def setUp(self):
+        super().setUp()
+        self.server.sql("DROP DATABASE app WITH (FORCE); CREATE DATABASE app OWNER sotto", "")
+
+    def add_application(self, schema, is_granted=True):
+        self.sql(f"CREATE SCHEMA IF NOT EXISTS {schema}")
+        self.add_systems(f"{schema}.Systems")
+        self.sql(f"CREATE TABLE {schema}.ClusterDiscovery {DISCOVERY};"
+                 f"INSERT INTO {schema}.ClusterDiscovery (Id, Type) VALUES ('x', 'chat')")
+        if is_granted:
+            self.sql(f"GRANT USAGE ON SCHEMA {schema} TO sotto;"
+                     f"GRANT ALL ON ALL TABLES IN SCHEMA {schema} TO sotto")
+
+    def set_path(self, path, role="sotto"):
+        self.sql(f"ALTER ROLE {role} IN DATABASE app SET search_path = {path}")
+
+    def tables(self, name="systems"):
+        return self.sql(f"SELECT schemaname FROM pg_tables WHERE tablename = '{name}' "
+                        "ORDER BY 1").split()
+
+    def expect_application_works(self):
+        """It may share sotto's login."""
+        rows = self.sql("\\connect app sotto\nSELECT Value FROM Systems WHERE Name = 'Version';"
+                        "SELECT Id FROM ClusterDiscovery WHERE Type = 'chat'")
+        self.assertEqual(rows.split(), ["9", "x"])
+
+    def follow_advice(self, text):
+        self.sql(re.search(r"`((?:ALTER|GRANT) [^`]*)`", text)[1])
+
+    def check_host(self, schema):
+        output = self.init()
+        self.assertIn("Using the existing key", output)
+        self.assertNotIn("Warning", output)
+        self.check_cluster(schema, "a")
+
+    def check_replicas(self, schema):
+        self.start_replica("r1")
+        self.start_replica("r2")
+        self.cluster.wait_for_members()
+        self.check_cluster(schema, "r1")
+
+    def check_cluster(self, schema, node):
+        self.expect_follows(f"{schema}.Systems")
+        self.expect_application_works()
+        self.assertEqual(self.tables() + self.tables("clusterdiscovery"), [schema, schema])
+        self.assertRegex(self.doctor(node)["text"], r"read in [^;]*$")
+
+    def test_hosts_and_replicas_use_the_applications_tables(self):
+        for schema in ("public", "chat"):
+            for has_own_schema in (False, True):
+                for check in (self.check_host, self.check_replicas):
+                    with self.subTest(schema, own=has_own_schema, check=check.__name__):
+                        self.doCleanups()
+                        self.setUp()
+                        self.add_application(schema)
+                        if has_own_schema:
+                            self.sql(OWN_SCHEMA)
+                        if schema != "public":
+                            self.set_path(f'"$user", public, {schema}')
+                        check(schema)
+
+    def test_a_repair_and_a_copy_hide_nothing(self):
+        self.add_application("public")
+        self.sql(OWN_SCHEMA)
+        self.cluster.init("a")
+        self.cluster.local("a", "store", "copy", "--cluster", "edge", "--to", self.url, "--from",
+                           f"sqlite:{next(self.cluster.home('a').rglob('sotto.db'))}")
+        self.expect_application_works()
+        self.cluster.stop("a")
+        self.cluster.host("a").settings["store.url"] = self.url
+        self.cluster.start("a")
+        self.sql("DROP TABLE sotto.ClusterKeys")
+        self.cluster.attempt("a", "keys", "verify", "--repair")
+        wait_for("the table is back", lambda: self.tables("clusterkeys"), interval_s=0.2)
+        self.expect_application_works()
+
+    def test_a_host_names_a_table_outside_the_search_path(self):
+        self.add_application("chat", is_granted=False)
+        self.sql(OWN_SCHEMA)
+        output = self.init()
+        self.assertIn("chat.systems, because the role sotto does not search that schema", output)
+        self.assertIn("chat.systems", self.doctor()["text"])
+        self.follow_advice(output)
+        self.sql(self.schema_sql())
+        self.cluster.stop("a")
+        self.cluster.start("a")
+        self.expect_follows("chat.Systems")
+        self.expect_application_works()
+        # The application's table now hides sotto's, and must not be renamed.
+        self.assertEqual(self.doctor()["level"], "ok")
+
+    def test_a_replica_names_a_table_outside_the_search_path(self):
+        self.add_application("chat")
+        argv, environment = self.replica_command("r1")
+        refusal = self.cluster.execute(argv, {**environment, "SOTTO_STORE__CREATE": "false"})
+        self.assertRegex(refusal.stderr, "DB_TABLE_MISSING.*chat.systems|chat.systems.*DB_TABLE_")
+        self.start_replica("r1")
+        self.assertRegex(self.cluster.log("r1"), "systems_table_ignored.*chat.systems")
+
+    def test_no_table_is_hidden_from_another_role(self):
+        self.add_application("chat")
+        self.set_path("public, chat", role="app")
+        refusal = self.cluster.execute(*self.replica_command("r1"))
+        self.assertIn("would hide chat.systems from the role app", refusal.stderr)
+        with self.assertRaisesRegex(Failure, "would hide chat.systems from the role app"):
+            self.sql(self.schema_sql())
+        self.assertEqual(self.tables(), ["chat"])
+        self.follow_advice(refusal.stderr)
+        self.sql(self.schema_sql())
+        self.start_replica("r1")
+        self.check_cluster("chat", "r1")
+
+    def test_the_schema_sql_follows_the_roles_search_path(self):
+        self.add_application("chat", is_granted=False)
+        self.sql("CREATE SCHEMA sotto; CREATE SCHEMA admin; ALTER DATABASE app SET search_path = x")
+        self.set_path('"$user", chat')
+        path = self.sql(f"SET search_path = admin; {self.schema_sql() * 2} SHOW search_path")
+        self.assertEqual((path, self.tables("clusterkeys")), ("admin", ["sotto"]))
+        self.check_host("chat")
+
+    def test_the_schema_sql_ignores_the_administrators_search_path(self):
+        self.add_application("public", is_granted=False)
+        self.sql("CREATE SCHEMA admin")
+        self.set_path("admin", role="postgres")
+        self.sql(self.schema_sql())
+        self.check_host("public")
+
+    def test_a_table_without_privileges_is_reported_and_not_hidden(self):
+        self.add_application("public", is_granted=False)
+        self.sql(f"{OWN_SCHEMA}; GRANT ALL ON Systems TO sotto")
+        self.start_replica("r1")
+        wait_for("the replica says why it finds no members",
+                 lambda: "permission denied for table clusterdiscovery" in " ".join(
+                     self.cluster.attempt("r1", "status").stdout.split()),
+                 interval_s=0.2, details=self.cluster.log_tails)
+        self.sql(self.schema_sql())
+        self.start_replica("r2")
+        self.check_cluster("public", "r2")
+
+    def test_a_view_is_not_hidden(self):
+        self.add_application("chat")
+        self.sql(f"{OWN_SCHEMA}; CREATE VIEW Systems AS SELECT * FROM chat.Systems;"
+                 "GRANT ALL ON Systems TO sotto")
+        self.assertNotIn("Warning", self.init())
+        self.expect_follows("chat.Systems")
+
+    def test_a_table_with_another_letter_case_is_named(self):
+        self.add_systems('"Systems"')
+        self.assertIn('public."Systems", because its name differs', self.init(start=False))
+
+    def hide_tables(self):
+        """Leaves the database as 0.9.0 did."""
+        self.add_application("public", is_granted=False)
+        self.sql(f"{OWN_SCHEMA}; SET ROLE sotto; CREATE TABLE Systems {SYSTEMS};"
+                 f"CREATE TABLE ClusterDiscovery {DISCOVERY}")
+
+    def repair_hidden_tables(self, node="a"):
+        finding = self.doctor(node)
+        self.assertEqual(finding["level"], "WARN")
+        for name in ("systems", "clusterdiscovery"):
+            self.assertRegex(finding["text"], rf"\w+\.{name}, which hides \w+\.{name}")
+            self.assertEqual(len(self.tables(name)), 2)
+        self.follow_advice(finding["fix"])
+        self.expect_application_works()
+
+    def test_doctor_gives_the_repair_for_hidden_tables(self):
+        self.hide_tables()
+        self.start_replica("r1")
+        self.start_replica("r2")
+        self.cluster.wait_for_members()
+        self.repair_hidden_tables("r1")
+        self.start_replica("r3")
+        self.cluster.wait_for_members()
+        self.check_cluster("public", "r1")
+
+    def test_the_repair_keeps_an_encrypted_key(self):
+        self.hide_tables()
+        self.init(start=False)
+        kek = f"{self.cluster.folder}/kek"
+        self.cluster.local("a", "kek", "generate", "--to", kek)
+        self.cluster.host("a").settings["encryption.kek"] = f"file:{kek}"
+        self.cluster.environment["SOTTO_ENCRYPTION__KEK"] = f"file:{kek}"
+        self.cluster.start("a")
+        self.repair_hidden_tables()
+        self.cluster.run("a", "keys", "rotate")
+        self.cluster.run("a", "keys", "verify")
+        self.assertEqual(self.sql(f"SELECT Value FROM Systems WHERE Name = '{SHARED}'"), self.key)
+
+    def test_doctor_finds_tables_that_are_hidden_from_another_role(self):
+        self.add_application("chat", is_granted=False)
+        self.init()
+        self.set_path("public, chat", role="app")
+        self.repair_hidden_tables()
+        self.cluster.stop("a")
+        self.cluster.start("a")
+        self.check_cluster("chat", "a")
+
+
+class MariadbTest(ServerCase):
+    FIND_TABLES = ""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.start_server(MariadbServer)
+
+    def setUp(self):
+        super().setUp()
+        self.server.sql("DROP DATABASE app; CREATE DATABASE app; DROP TABLE IF EXISTS copy.Systems;"
+                        "DROP USER IF EXISTS sotto@localhost, sotto; CREATE USER sotto;"
+                        "GRANT SELECT ON app.* TO sotto; GRANT SELECT ON copy.* TO sotto", "")
+
+    def test_the_schema_sql_acts_on_the_database_in_the_url(self):
+        self.add_systems("Systems")
+        self.assertIn("may not create sotto's tables", self.init(start=False))
+        self.server.sql(self.schema_sql(), "copy")
+        self.assertEqual(self.sql("SHOW TABLES IN copy"), "")
+        self.cluster.start("a")
+        self.expect_follows("Systems")
+
+    def test_other_tables_are_named_and_a_view_selects_one(self):
+        self.sql("GRANT ALL ON app.* TO sotto")
+        self.add_systems("systems")
+        self.add_systems("copy.Systems")
+        output = self.init(start=False)
+        self.assertIn("app.systems, because its name differs in letter case", output)
+        self.assertIn("copy.Systems, because store.url names another database", output)
+        self.sql("DROP TABLE Systems; CREATE VIEW Systems AS SELECT Name, Value FROM systems")
+        self.cluster.start("a")
+        self.expect_follows("systems")
