@@ -175,13 +175,15 @@ constexpr CodeInfo kJoiningPages[] = {
     {"RECORD_INVALID", "A change to the cluster record was rejected.",
      "The record accepts only entries that are within its limits and signed by a trusted CA.",
      "Run the command on an issuer whose CA the members trust. sotto certs lists the issuers."},
-    {"TOKENS_NOT_REVOKED", "This issuer cannot revoke the join tokens of an evicted host.",
+    {"TOKENS_NOT_REVOKED", "This issuer cannot carry out the revocation of a join token.",
      "It cannot read or write the file `invitations` in its state directory. It retries every few "
-     "seconds and admits no hosts until it succeeds.",
-     "Check the free space with `df /var/lib/sotto`, and check the directory's permissions."},
+     "seconds and admits no hosts until it succeeds. Or it cannot evict a host that joined with a "
+     "revoked token.",
+     "Check the free space with `df /var/lib/sotto`, and check the directory's permissions. If the "
+     "message names a host, remove the cause that it gives, or evict the host on another issuer."},
     {"TOKEN_ENDED", "The join token has expired or was revoked.",
      "Tokens expire after one hour unless `sotto invite --valid` sets another period. `sotto "
-     "invite --revoke-all` and `sotto evict` revoke tokens.",
+     "invite --revoke-all`, `sotto evict` and `sotto restore` revoke tokens.",
      "Create a new token with `sotto invite` on an issuer."},
     {"TOKEN_INCOMPLETE", "The join token is incomplete.",
      "The token was truncated or mistyped when it was copied.",

@@ -30,10 +30,12 @@ class TokenRun {
  public:
   TokenRun(uint64_t seed, bool is_combined)
       : world_(seed, TokenLayout(2 + seed % 3, is_combined && seed % 4 == 0)),
-        is_combined_(is_combined) {}
+        is_combined_(is_combined),
+        has_late_host_(seed % 5 == 1) {}
 
   SimResult Execute() {
     world_.Wait(4'000);
+    if (has_late_host_) JoinBehindRevocation();
     Disturb();
     Settle();
     Heal();
@@ -139,6 +141,21 @@ class TokenRun {
   }
 
   // ---- phases -----------------------------------------------------------------------------------
+
+  // The partition ends during the faults that follow.
+  void JoinBehindRevocation() {
+    Host &first = world_.hosts[0], &cut_off = world_.hosts[1];
+    Token* const token = Invite(world_, first, {.group = "permanent"});
+    if (token == nullptr) return;
+    cut_off.side = 1;
+    Revoke(world_, first, *token);
+    JoinAs(world_, cut_off, *token, NewName());
+    const int64_t lasts_ms = world_.Between(1, 20'000);
+    world_.faults_end_ms = world_.now_ms + lasts_ms;
+    world_.After(lasts_ms, [this] {
+      for (Host& host : world_.hosts) host.side = 0;
+    });
+  }
 
   void Disturb() {
     constexpr std::array kChoices = {
@@ -282,6 +299,21 @@ class TokenRun {
       }
     }
     for (size_t i = 0; i < kIssuers; ++i) ForgetUnusedAdmissions(world_.hosts[i]);
+    ConfirmUnusedEvictions(issuer);
+  }
+
+  // An issuer also evicts a host that got in with a revoked token and never started.
+  void ConfirmUnusedEvictions(Host& issuer) {
+    if (!issuer.node) return;
+    for (const Removal& removal : Removals(issuer.node->record())) {
+      const auto is_victim = [&](const Host& one) {
+        return one.is_evicted && one.name == removal.name;
+      };
+      if (!removal.has_store_access || std::ranges::any_of(world_.hosts, is_victim)) continue;
+      Host unstarted;
+      unstarted.name = removal.name;
+      ConfirmAccessRemoved(world_, issuer, unstarted);
+    }
   }
 
   // A CA rotation also names the admissions that no host has used.
@@ -315,7 +347,7 @@ class TokenRun {
   }
 
   CaCluster world_;
-  const bool is_combined_;
+  const bool is_combined_, has_late_host_;
   int names_ = 0;
 };
 
