@@ -170,10 +170,11 @@ constexpr CodeInfo kTrustPages[] = {
      "Every CRL has a date by which it must be renewed.",
      "Get the current CRL from its CA, and copy it to every node. For a CA of sotto, create it "
      "with `sotto certs revoke --dir DIR`."},
-    {"CRL_MISSING",
-     "A node that runs release 0.1.0 has no certificate revocation list (CRL) for a CA.",
-     "When sync.tls.crl is set, that release requires a CRL for every CA.",
-     "Upgrade that node, or create a CRL for the CA with `sotto certs revoke --dir DIR`."},
+    {"CRL_MISSING", "The node's file lacks a certificate revocation list (CRL) that the node uses.",
+     "The file of sync.tls.crl was replaced by an older or incomplete one. The node keeps the "
+     "earlier revocations, but a restart or a reload would end them.",
+     "Put the current CRL of each CA and issuer into the file. If the revocations should end, run "
+     "`sotto reload`."},
     {"CRL_UNREADABLE", "The certificate revocation list (CRL) cannot be parsed or verified.",
      "The file is not PEM, is corrupt, or was modified after it was signed.",
      "Copy ca.crl again from the host with the CA private key. Inspect it with `openssl crl -in "

@@ -39,12 +39,16 @@ class RevocationLists {
   std::optional<int64_t> DateOf(X509* certificate, X509* issuer) const;
   // `known`: the authorities whose lists count.
   std::vector<RevocationListInfo> Describe(std::span<const CertificateRef> known) const;
+  const ParsedRevocationLists& all() const { return *lists_; }
 
  private:
   const X509_REVOKED* Find(X509* certificate, X509* issuer) const;
 
   std::shared_ptr<const ParsedRevocationLists> lists_ = std::make_shared<ParsedRevocationLists>();
 };
+
+// Whether `ca` has signed the list.
+bool IsListOf(X509_CRL* crl, const Certificate& ca);
 
 // The one list of a PEM text, signed by `issuer`. CRL_UNREADABLE: none, several, or another's.
 absl::StatusOr<X509CrlPtr> ReadOwnRevocationList(std::string_view pem,

@@ -227,7 +227,9 @@ std::string TrustManager::AnswerCertificateQuery(const ReceivedQuery& query) {
 }
 
 void TrustManager::UseRenewed(TlsMaterial renewed) {
-  renewed.ca_pem = material_.ca_pem;  // a renewal does not change the CAs
+  // A renewal changes neither of these, and they may have changed while it was stored.
+  renewed.ca_pem = material_.ca_pem;
+  renewed.crl_pem = material_.crl_pem;
   const absl::Status status = ReloadTls(renewed);
   if (status.ok()) return;
   context_.reporter().Log(LogLevel::kError, "certificate_not_renewed",

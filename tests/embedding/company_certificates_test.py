@@ -133,19 +133,45 @@ class CompanyCertificatesTest(unittest.TestCase):
             self.cluster.run(name, "reload")
         return file
 
+    def await_kept_revocations(self, node, expected):
+        wait_for(f"{node} warns of lost revocations: {expected}",
+                 lambda: ("CRL_MISSING" in self.warnings(node)) == expected,
+                 details=self.cluster.log_tails)
+
+    def revocation_lists(self, node):
+        """The issuers of the lists in use."""
+        rows = call_api(self.cluster.socket_path(node), "certs")
+        return sorted(row["issuer"] for row in rows if row["use"] == "crl")
+
     def test_a_list_of_another_ca_does_not_end_the_revocations(self):
-        self.start_with_sotto_uris(3)
-        file = self.use_list(self.pki.revocation_list())
+        self.create(P256)
+        self.start()
+        self.pki.issue("lost")
+        file = self.use_list(self.pki.revocation_list("lost"))
         self.pki.replace_intermediate()
-        self.issue_with_sotto_uri("n1")
-        self.pki.replace_root()
-        self.issue_with_sotto_uri("n2")  # n3 gets only the list
+        self.pki.issue("n1")
         file.write_text(self.pki.revocation_list())
-        for name in self.cluster.names:
-            self.await_log(name, "tls_files_")
-            rows = call_api(self.cluster.socket_path(name), "certs")
-            self.assertEqual([row["issuer"] for row in rows if row["use"] == "crl"],
-                             ["CN=CorpIssuing0"], name)
+        self.await_kept_revocations("n1", True)
+        self.await_serial("n1", "n1")
+        self.assertEqual(self.revocation_lists("n1"), ["CN=CorpIssuing0", "CN=CorpIssuing3"])
+        self.cluster.run("n1", "reload")
+        self.assertNotIn("CRL_MISSING", self.warnings("n1"))
+        self.assertEqual(self.revocation_lists("n1"), ["CN=CorpIssuing3"])
+
+    def test_only_a_newer_list_of_the_company_ends_a_revocation(self):
+        self.create(P256)
+        self.start()
+        older = self.pki.revocation_list()
+        self.pki.issue("held")
+        file = self.use_list(self.pki.revocation_list("held"))
+        file.write_text(older)
+        self.await_kept_revocations("n1", True)
+        self.assertEqual(len(self.revocation_lists("n1")), 2)
+        self.assertTrue(call_api(self.cluster.socket_path("n1"), "status")["ready"])
+        (self.pki.folder / "index").write_text("")  # the CA lifts the hold
+        file.write_text(self.pki.revocation_list())
+        self.await_kept_revocations("n1", False)
+        self.assertEqual(len(self.revocation_lists("n1")), 1)
 
     def test_the_watch_tells_the_lists_of_two_cas_with_one_name_apart(self):
         def revoke(ca, node):
@@ -161,11 +187,9 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.cluster.start("n1")
         file = self.use_list(revoke("ca", "x"))
         file.write_text(revoke("new", "y"))
-        self.await_log("n1", "tls_files_")
-        self.assertNotIn("tls_files_applied", self.cluster.log("n1"))
-        self.assertEqual(self.records("n1", "tls_files_refused")[0]["code"], "RELOAD_FAILED")
-        file.write_text(revoke("ca", "z"))
-        self.await_log("n1", "tls_files_applied")
+        self.await_kept_revocations("n1", True)
+        file.write_text(revoke("ca", "z") + revoke("new", "w"))
+        self.await_kept_revocations("n1", False)
 
     def test_files_of_another_ca_replace_an_expiring_certificate(self):
         self.start_with_sotto_uris(1, valid_s=80)

@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
+#include "cmd/agent/health_note.h"
 #include "crypto/wiped_text.h"
 #include "gossip/node/tls_material.h"
 
@@ -25,6 +26,8 @@ struct TlsFiles {
   std::string evicted;     // the cluster record, with evictions, CAs and issuers: evicted_file.h
   std::string members{};   // sync.tls.members
   std::string stamp{};     // StampTlsFiles, from before the files were read
+  // Set if `crl_pem` also has earlier lists, whose revocations the file lacks: kept_revocations.h
+  std::optional<HealthNote> kept_lists{};
 };
 // A text that changes whenever the file of ca, cert, key or crl does, or a link to it.
 std::string StampTlsFiles(const AgentConfig::Tls& tls);

@@ -1,14 +1,15 @@
 #include "cmd/agent/certs/tls_identity.h"
 
-#include <algorithm>
 #include <tuple>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/replica_certificate.h"
+#include "cmd/agent/findings/certificates.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/pki/kept_revocations.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -38,20 +39,12 @@ bool SwitchesCa(const TlsFiles& current, const TlsFiles& next, const std::string
          (LacksCaOf(current, next, cluster) || LacksCaOf(next, current, cluster));
 }
 
-// Whether `next` still trusts a CA, but lacks its revocation list.
-bool DropsList(const TlsFiles& current, const TlsFiles& next, const std::string& cluster) {
-  if (current.crl_pem == next.crl_pem) return false;
-  const auto after =
-      TrustStore::Create(next.ca_pem, next.crl_pem, cluster, 0, nullptr, next.evicted);
-  if (!after.ok()) return false;
-  const auto before = TrustStore::Create(next.ca_pem, current.crl_pem, cluster, 0,
-                                         (*after)->issuers(), next.evicted);
-  // This call also adds the node's intermediates to both stores, so that their lists count.
-  if (!before.ok() || LacksCaOf(**after, current)) return false;
-  const std::vector<RevocationListInfo> kept = (*after)->RevocationLists();
-  return std::ranges::any_of((*before)->RevocationLists(), [&kept](const RevocationListInfo& old) {
-    return old.counts && std::ranges::count(kept, old.signer, &RevocationListInfo::signer) == 0;
-  });
+bool HaveSameContent(const TlsFiles& one, const TlsFiles& other) {
+  const auto content = [](const TlsFiles& of) {
+    return std::tie(of.ca_pem, of.cert_pem, of.key_pem, of.crl_pem, of.configured);
+  };
+  return content(one) == content(other) &&
+         one.kept_lists.has_value() == other.kept_lists.has_value();
 }
 
 // Returns RELOAD_FAILED if `next` must wait for an operator's reload. `valid_s` is the remaining
@@ -68,12 +61,6 @@ absl::Status CheckUnattendedChange(const TlsFiles& current, const TlsFiles& next
                         "the new files switch to another CA, which would cut this node off from "
                         "members with the old files. Run `sotto reload` when all nodes have the "
                         "new files");
-  }
-  if (DropsList(current, next, cluster)) {
-    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kReloadFailed,
-                        "sync.tls.crl no longer has the list of a trusted CA, so revoked nodes "
-                        "could return. The node ignores the whole file, including new revocations. "
-                        "Add that list, or run `sotto reload` to drop it");
   }
   return absl::OkStatus();
 }
@@ -101,7 +88,8 @@ absl::Status TlsIdentity::Begin(AgentEnv* env) {
 
 absl::Status TlsIdentity::Reload() {
   const MutexLock change(change_mutex_);
-  SOTTO_ASSIGN_OR_RETURN(const TlsFiles files, ReadTlsFiles(config_));
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
+  SOTTO_RETURN_IF_ERROR(AddKeptLists(&files));
   return Apply(files);
 }
 
@@ -115,23 +103,19 @@ absl::StatusOr<bool> TlsIdentity::ReloadChanged(const std::string& stamp) {
   const MutexLock change(change_mutex_);
   const absl::StatusOr<TlsFiles> files = ReadTlsFiles(config_);
   if (StampTlsFiles(config_.tls) != stamp) return false;
-  const auto content = [](const TlsFiles& of) {
-    return std::tie(of.ca_pem, of.cert_pem, of.key_pem, of.crl_pem, of.configured);
-  };
-  const bool differs = !files.ok() || content(*files) != content(files_);
-  absl::Status status = files.ok() && differs ? ApplyUnattended(*files) : files.status();
-  if (status.ok()) {
+  absl::StatusOr<bool> applied = files.ok() ? ApplyUnattended(*files) : files.status();
+  if (applied.ok()) {
     files_.stamp = stamp;
-    return differs;
+    return applied;
   }
   // An unusable certificate must not hold up a revocation.
-  if (config_.tls.crl.empty()) return status;
+  if (config_.tls.crl.empty()) return applied;
   const absl::StatusOr<std::string> list = ReadPublicFile("sync.tls.crl", config_.tls.crl);
-  if (!list.ok() || *list == files_.crl_pem || StampTlsFiles(config_.tls) != stamp) return status;
+  if (!list.ok() || StampTlsFiles(config_.tls) != stamp) return applied;
   TlsFiles with_list = files_;
   with_list.crl_pem = RevocationText(*list);
-  ApplyUnattended(with_list).IgnoreError();
-  return status;
+  ApplyUnattended(std::move(with_list)).IgnoreError();
+  return applied;
 }
 
 absl::Status TlsIdentity::CheckRestart() {
@@ -165,10 +149,29 @@ absl::Status TlsIdentity::UseRenewed() {
   return absl::OkStatus();
 }
 
-absl::Status TlsIdentity::ApplyUnattended(const TlsFiles& files) {
+absl::StatusOr<bool> TlsIdentity::ApplyUnattended(TlsFiles files) {
+  SOTTO_RETURN_IF_ERROR(AddKeptLists(&files));
+  if (HaveSameContent(files, files_)) return false;
   const int64_t valid_s = env_->View()->certificate_not_after_unix_s - env_->UnixS();
   SOTTO_RETURN_IF_ERROR(CheckUnattendedChange(files_, files, config_.node.cluster, valid_s));
-  return Apply(files);
+  SOTTO_RETURN_IF_ERROR(Apply(files));
+  return true;
+}
+
+absl::Status TlsIdentity::AddKeptLists(TlsFiles* next) const {
+  next->kept_lists.reset();
+  if (files_.crl_pem.empty() || files_.crl_pem == next->crl_pem) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(
+      const TrustStoreRef trust,
+      TrustStore::Create(next->ca_pem, next->crl_pem, config_.node.cluster, 0,
+                         env_->Trust()->issuers(), next->evicted + "\n" + env_->Tls().evicted));
+  SOTTO_ASSIGN_OR_RETURN(KeptRevocations kept,
+                         KeepRevocations(files_.crl_pem, next->crl_pem, *trust));
+  if (kept.serials == 0) return absl::OkStatus();
+  next->crl_pem = std::move(kept.pem);
+  next->kept_lists =
+      findings::kRevocationsKept.HarmlessIf(!kept.has_trusted_ca).Note(kept.serials, kept.example);
+  return absl::OkStatus();
 }
 
 absl::Status TlsIdentity::Apply(const TlsFiles& files) {
@@ -183,12 +186,18 @@ absl::Status TlsIdentity::Apply(const TlsFiles& files) {
   files_ = files;
   const MutexLock lock(mutex_);
   summaries_ = std::move(certificates);
+  kept_lists_ = files.kept_lists;
   return absl::OkStatus();
 }
 
 std::vector<CertificateSummary> TlsIdentity::Summaries() const {
   const MutexLock lock(mutex_);
   return summaries_;
+}
+
+void TlsIdentity::AddNotes(std::vector<HealthNote>* notes) const {
+  const MutexLock lock(mutex_);
+  if (kept_lists_) notes->push_back(*kept_lists_);
 }
 
 }  // namespace sotto

@@ -1,5 +1,5 @@
 // Owns the certificates that an agent's node uses, and replaces them after a renewal, a CA change
-// or a reload.
+// or a reload. Only an operator's reload can drop a revocation (crypto/pki/kept_revocations.h).
 //
 // Threads: safe; one change runs at a time. Ownership: `env` is borrowed from Begin to Stop.
 #ifndef SOTTO_CMD_AGENT_CERTS_TLS_IDENTITY_H_
@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -35,7 +36,8 @@ class TlsIdentity {
   // Waits for a renewal that is being applied.
   void Stop() { keeper_->ApplyBy(nullptr); }
 
-  // Reads the files again and makes the node use them. Codes of ReadTlsFiles and Node::ReloadTls.
+  // Reads the files again and makes the node use them, but keeps its revocations.
+  // Codes of ReadTlsFiles and Node::ReloadTls.
   absl::Status Reload();
   // The files' stamp, if they have changed since they were last applied. Otherwise it is empty.
   std::string ChangedStamp();
@@ -46,6 +48,8 @@ class TlsIdentity {
   absl::Status CheckRestart();
   // Never blocks.
   std::vector<CertificateSummary> Summaries() const;
+  // Reports revocations that the node has and its file lacks. Never blocks.
+  void AddNotes(std::vector<HealthNote>* notes) const;
 
   // Only before Begin, when no other thread can change them.
   const TlsFiles& files() const ABSL_NO_THREAD_SAFETY_ANALYSIS { return files_; }
@@ -59,7 +63,9 @@ class TlsIdentity {
 
  private:
   absl::Status Apply(const TlsFiles& files) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
-  absl::Status ApplyUnattended(const TlsFiles& files) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  // Returns whether anything has changed.
+  absl::StatusOr<bool> ApplyUnattended(TlsFiles files) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  absl::Status AddKeptLists(TlsFiles* next) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
   absl::Status UseRenewed();
 
   const std::shared_ptr<CertificateKeeper> keeper_;
@@ -71,6 +77,7 @@ class TlsIdentity {
 
   mutable Mutex mutex_;
   std::vector<CertificateSummary> summaries_ ABSL_GUARDED_BY(mutex_);
+  std::optional<HealthNote> kept_lists_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

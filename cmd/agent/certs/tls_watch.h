@@ -26,8 +26,11 @@ class TlsWatch final : public Reconciler {
 
   bool IsDue() override;
   bool Step() override;
-  // Warns of files that would not work after a restart.
-  void AddNotes(std::vector<HealthNote>* notes) const { files_.AddNotes(notes); }
+  // Warns of files that would not work after a restart, or would lose revocations then.
+  void AddNotes(std::vector<HealthNote>* notes) const {
+    files_.AddNotes(notes);
+    identity_.AddNotes(notes);
+  }
 
  private:
   AgentEnv& env_;

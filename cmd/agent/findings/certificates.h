@@ -178,6 +178,12 @@ inline constexpr auto kSigningFailed =
 inline constexpr FindingKind kCrlFamily = {.code = "CRL_*",
                                            .layer = "certificate",
                                            .sentence = "a revocation list on $0 must be replaced"};
+inline constexpr auto kRevocationsKept =
+    Case<2>(kCrlFamily,
+            "the file of sync.tls.crl has lost $0 of this node's revocations, such as $1. The node "
+            "keeps them only until a restart or a reload. Put the current lists into the file, or "
+            "run `sotto reload` to drop those revocations")
+        .WithCode(codes::kCrlMissing);
 
 // Private, because releases up to 0.8.0 show a member's unknown code as a warning.
 inline constexpr FindingKind kHttpsCertExpiresKind = {

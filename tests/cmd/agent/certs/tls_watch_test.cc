@@ -71,8 +71,17 @@ class TlsWatchTest : public NodeTest {
     return pki_.Issue(request);
   }
 
+  std::string ListOf(const PemPair& pair, int64_t age_s) {
+    return pki_.Revoke({pki_.Use(pair)->certificate()->SerialHex()}, pki_.now() - age_s, 86'400);
+  }
+  bool IsRevoked(const PemPair& pair) {
+    const auto verdict = node_->Trust()->Verify(*pki_.Use(pair)->certificate(), {},
+                                                CertificateRole::kNode, kAnyTime);
+    return ErrorCode(verdict.status()) == "CERT_REVOKED";
+  }
+
   // Runs the watch as the agent's timer does, and returns the warning's text.
-  std::string WarningAfter(int duration_s) {
+  std::string WarningAfter(int duration_s, const std::string& code = "TLS_FILES_UNUSABLE") {
     for (int i = 0; i < duration_s; i += 5) {
       env_.now = env_.now + Duration::Seconds(5);
       if (watch_->IsDue()) watch_->Step();
@@ -80,7 +89,7 @@ class TlsWatchTest : public NodeTest {
     std::vector<HealthNote> notes;
     watch_->AddNotes(&notes);
     if (notes.empty()) return "";
-    EXPECT_EQ(notes[0].code, "TLS_FILES_UNUSABLE");
+    EXPECT_EQ(notes[0].code, code);
     EXPECT_EQ(notes[0].level, NoteLevel::kYellow);
     return notes[0].text;
   }
@@ -151,6 +160,37 @@ TEST_F(TlsWatchTest, AReplicaWouldSignANewCertificateAtItsRestart) {
   EXPECT_THAT(WarningAfter(90), testing::HasSubstr("sync.tls.ca_key"));
   Write(config_.tls.ca_key, next.authority().key_pem);
   EXPECT_EQ(WarningAfter(10), "");
+}
+
+TEST_F(TlsWatchTest, KeepsARevocationThatANewerListOfSottosCaLacks) {
+  const PemPair b = pki_.Issue("b"), c = pki_.Issue("c"), renewed = pki_.Issue("a");
+  config_.tls.crl = dir_.File("ca.crl");
+  Write(config_.tls.crl, ListOf(b, 60));
+  StartWatch();
+  Write(config_.tls.crl, ListOf(c, 0));  // from another issuer
+  Put(renewed);
+  EXPECT_THAT(WarningAfter(20, "CRL_MISSING"),
+              testing::HasSubstr(pki_.Use(b)->certificate()->SerialHex()));
+  EXPECT_TRUE(IsRevoked(b));
+  EXPECT_TRUE(IsRevoked(c));
+  EXPECT_EQ(node_->Tls().cert_pem, renewed.certificate_pem);
+
+  Write(config_.tls.crl, ListOf(b, 60) + ListOf(c, 0));
+  EXPECT_EQ(WarningAfter(20), "");
+}
+
+TEST_F(TlsWatchTest, KeepsARevocationDuringARenewalAndBesideAnUnusableCertificate) {
+  const PemPair b = pki_.Issue("b"), c = pki_.Issue("c"), d = pki_.Issue("d");
+  config_.tls.crl = dir_.File("ca.crl");
+  Write(config_.tls.crl, ListOf(b, 0));
+  StartWatch();
+  Write(config_.tls.crl, ListOf(c, 60));
+  SOTTO_ASSERT_OK(identity_->Reload());  // as a renewal does
+  EXPECT_TRUE(IsRevoked(b));
+  Write(config_.tls.cert, "damaged");
+  Write(config_.tls.crl, ListOf(d, 60));
+  EXPECT_THAT(WarningAfter(30, "CRL_MISSING"), testing::HasSubstr("lost 2 "));
+  EXPECT_TRUE(IsRevoked(b) && IsRevoked(c) && IsRevoked(d));
 }
 
 TEST_F(TlsWatchTest, AnEvictedNodeKeepsNoWarningThatCouldNeverEnd) {
