@@ -31,6 +31,7 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/host_lookup.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
@@ -42,7 +43,6 @@
 #include "store/files/typed_path.h"
 #include "store/open_store.h"
 #include "store/schema.h"
-#include "store/sql/host_lookup.h"
 #include "store/sql/store_url.h"
 #include "store/systems_table.h"
 #include "store/tables/key_table.h"
@@ -155,7 +155,9 @@ class Checker {
   // All of them together wait no longer than for one.
   static std::function<bool(const std::string&)> LookUp() {
     const SqlTime deadline = std::chrono::steady_clock::now() + kServerDeadline;
-    return [deadline](const std::string& host) { return LookUpHost(host, "", deadline).ok(); };
+    return [deadline](const std::string& host) {
+      return LookUpHosts({host}, {.deadline = deadline}).front().ok();
+    };
   }
 
   void Add(FindingLevel level, std::string_view key, std::string_view code,
@@ -391,6 +393,7 @@ class Checker {
     if (!CheckPassword(options)) return;
     absl::StatusOr<std::shared_ptr<Database>> database = OpenDatabase(config_.store.url, options);
     absl::Status status = database.status();
+    if (status.ok()) (*database)->SkipFirstLookUpWait();
     if (status.ok()) status = sotto::CheckStore(**database, /*create=*/false);
     const std::string code = ErrorCode(status);
     if (code == codes::kPemDamaged) {  // a CA file in the URL is not parsed

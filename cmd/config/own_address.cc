@@ -1,11 +1,9 @@
 #include "cmd/config/own_address.h"
 
 #include <net/if.h>
-#include <netdb.h>
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <memory>
 #include <set>
 #include <utility>
 
@@ -17,6 +15,7 @@
 #include "cmd/config/settings.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/host_lookup.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 
@@ -44,18 +43,7 @@ std::vector<HostView::Address> InterfaceAddresses() {
   return out;
 }
 
-std::vector<Endpoint> LookUp(const std::string& host) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_DGRAM;
-  addrinfo* list = nullptr;
-  if (getaddrinfo(host.c_str(), nullptr, &hints, &list) != 0) return {};
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(list, &freeaddrinfo);
-  std::vector<Endpoint> out;
-  for (const addrinfo* at = list; at != nullptr; at = at->ai_next) {
-    if (const std::optional<Endpoint> ip = FromSockaddr(at->ai_addr)) out.push_back(*ip);
-  }
-  return out;
-}
+std::vector<Endpoint> LookUp(const std::string& host) { return EndpointsOf(ResolveHost(host), 0); }
 
 // The source address of the route to an address that only documents use. Connecting a UDP socket
 // sends nothing.

@@ -133,6 +133,7 @@ void NodeParts::Stop() {
   views.Stop();
   transport->Close();
   trust.CloseStreams();
+  syncs.Stop();
   const absl::Status cancelled = absl::CancelledError("the node has stopped");
   joiner.Stop(cancelled);
   commands.FinishLeaves(cancelled);

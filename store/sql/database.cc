@@ -9,6 +9,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "store/sql/server_list.h"
 #include "store/sql/sql_internal.h"
 
 namespace sotto {
@@ -148,8 +149,7 @@ absl::StatusOr<std::unique_ptr<SqlConnection>> Database::Connect(SqlTime deadlin
   if (!turn.is_mine()) return WhyBusy();
   const uint64_t epoch = *epoch_;
   SOTTO_RETURN_IF_ERROR(CheckNotSuspended());
-  SOTTO_ASSIGN_OR_RETURN(auto connection,
-                         driver_->Connect(/*may_create=*/false, round_trip_.ForReply(deadline)));
+  SOTTO_ASSIGN_OR_RETURN(auto connection, NewConnection(/*may_create=*/false, deadline));
   return std::make_unique<RevocableConnection>(std::move(connection), display_url(), epoch_, epoch);
 }
 
@@ -189,11 +189,17 @@ absl::Status Database::WhyBusy() {
                              "waiting for another request to release the connection");
 }
 
+absl::StatusOr<std::unique_ptr<SqlConnection>> Database::NewConnection(bool may_create,
+                                                                       SqlTime deadline) {
+  const LookUpScope scope(waits_for_first_look_up_.exchange(false), look_up_waits_.get_token());
+  return driver_->Connect(may_create, round_trip_.ForReply(deadline));
+}
+
 absl::Status Database::Ready(SqlTime deadline) {
   SOTTO_RETURN_IF_ERROR(CheckNotSuspended());
   if (connection_ != nullptr && connection_->IsUsable()) return absl::OkStatus();
   connection_.reset();
-  auto connection = driver_->Connect(may_create_, round_trip_.ForReply(deadline));
+  auto connection = NewConnection(may_create_, deadline);
   {
     const std::lock_guard lock(mutex_);
     last_connect_ = connection.status();

@@ -24,6 +24,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -70,6 +71,12 @@ class Database {
   void Suspend(absl::Status reason);
   void Resume();
 
+  // The first connection waits past its deadline for a slow name server, because a start has no
+  // earlier answer (server_list.h). This turns that off, for a caller that can do without.
+  void SkipFirstLookUpWait() { waits_for_first_look_up_ = false; }
+  // For a stop: running and later calls no longer wait for a slow name server.
+  void StopLookUpWaits() { look_up_waits_.request_stop(); }
+
   // `check` fails if the rows belong to another cluster. Without one, all rows are accepted.
   void SetOwnerCheck(Body check);
 
@@ -84,6 +91,7 @@ class Database {
 
   absl::Status CheckNotSuspended();
   absl::Status WhyBusy();
+  absl::StatusOr<std::unique_ptr<SqlConnection>> NewConnection(bool may_create, SqlTime deadline);
   absl::Status Ready(SqlTime deadline);
   absl::Status CheckNoCommitHangs(SqlTime deadline);
   SqlTransaction::Options OptionsFor(SqlMode mode, SqlTime deadline, bool is_new,
@@ -95,6 +103,8 @@ class Database {
   const std::chrono::milliseconds default_deadline_;
   const bool is_deadline_strict_;
   SqlRoundTrip round_trip_;
+  std::atomic<bool> waits_for_first_look_up_ = true;
+  std::stop_source look_up_waits_;
   // Incremented to close the connections that Connect has returned.
   const std::shared_ptr<std::atomic<uint64_t>> epoch_ = std::make_shared<std::atomic<uint64_t>>(0);
   std::mutex mutex_;  // guards queue_, is_taken_, suspension_, last_connect_ and owner_check_

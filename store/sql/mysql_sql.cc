@@ -239,6 +239,30 @@ std::optional<bool> GreetsInOtherProtocol(int socket, SqlTime deadline) {
 
 using MysqlResult = std::unique_ptr<MYSQL_RES, decltype(&::mysql_free_result)>;
 
+// The host argument of a new connection. libmariadb would resolve a name itself, with no deadline,
+// and it has no separate option for the address. It reads this text once to open the socket, and
+// again after the server's greeting, as the name that the certificate must have. The text therefore
+// holds the address first, and the name afterwards.
+class HostArgument {
+ public:
+  explicit HostArgument(const ServerPlace& place) : name_(place.host), text_(place.address) {
+    text_.resize(std::max(text_.size(), name_.size()));
+  }
+
+  const char* get() const { return name_.empty() ? nullptr : text_.c_str(); }
+  void ChangeToName() {
+    std::fill(std::copy(name_.begin(), name_.end(), text_.begin()), text_.end(), '\0');
+  }
+  // False if a version of libmariadb has copied the text earlier.
+  bool WasNameUsed(const MYSQL& connected) const {
+    return connected.host != nullptr && connected.host == name_;
+  }
+
+ private:
+  const std::string name_;
+  std::string text_;
+};
+
 // A handle of libmariadb whose calls end by a deadline.
 class MysqlHandle {
  public:
@@ -503,7 +527,7 @@ class MysqlDriver : public SqlDriver {
 
   absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool, SqlTime deadline) override {
     return servers_.Connect(
-        url_, /*each_address=*/false, deadline,
+        url_, deadline,
         [this](const ServerPlace& place, std::string_view attrs,
                SqlTime until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
           HandshakeDeadline handshake(url_, until);
@@ -535,17 +559,19 @@ class MysqlDriver : public SqlDriver {
     MysqlHandle handle(lib_);
     SetOptions(handle.get(), place);
     std::string password(password_.view().begin(), password_.view().end());
+    HostArgument host(place);
     MYSQL* connected = nullptr;
     std::optional<bool> is_other_protocol;  // unset until the greeting
     const bool in_time = handle.Drive(
         [&] {
           return lib_.mysql_real_connect_start(
-              &connected, handle.get(), place.host.empty() ? nullptr : place.host.c_str(),
-              url_.user.c_str(), password.c_str(), url_.database.c_str(), place.port,
+              &connected, handle.get(), host.get(), url_.user.c_str(), password.c_str(),
+              url_.database.c_str(), place.port,
               url_.socket.empty() ? nullptr : url_.socket.c_str(),
               CLIENT_FOUND_ROWS | CLIENT_MULTI_STATEMENTS | CLIENT_MULTI_RESULTS);
         },
         [&](int got) {
+          host.ChangeToName();
           handshake.OnProgress();
           const my_socket socket = lib_.mysql_get_socket(handle.get());
           if (!is_other_protocol.has_value()) {
@@ -570,6 +596,10 @@ class MysqlDriver : public SqlDriver {
       return internal::DbTimeout(url_.display, "connecting");
     }
     if (connected == nullptr) return ConnectError(handle.get(), place);
+    if (url_.tls && !place.host.empty() && !host.WasNameUsed(*connected)) {
+      return DbError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed, url_.display,
+                     "this version of libmariadb did not verify the server's host name");
+    }
     // libmariadb leaves the socket of a TLS session as it was before the handshake, blocking; its
     // next read would then wait in the kernel, where no deadline reaches it.
     const my_socket fd = lib_.mysql_get_socket(handle.get());

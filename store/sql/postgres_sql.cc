@@ -491,9 +491,10 @@ class PostgresDriver : public SqlDriver {
   const std::string& display_url() const override { return url_.display; }
 
   absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool, SqlTime deadline) override {
-    return servers_.Connect(url_, /*each_address=*/true, deadline,
-                            [this](const ServerPlace& place, std::string_view attrs,
-                                   SqlTime until) { return ConnectTo(place, attrs, until); });
+    return servers_.Connect(
+        url_, deadline, [this](const ServerPlace& place, std::string_view attrs, SqlTime until) {
+          return ConnectTo(place, attrs, until);
+        });
   }
 
   size_t AvoidLastServer() override { return servers_.AvoidLast(); }

@@ -2,7 +2,7 @@
 //
 // Only the URL and the password select the server and the user. The driver overrides the PG*
 // variables and the files in the home directory, except for those in client_variables.h.
-// The host's name is resolved by the deadline (host_lookup.h), and its addresses are tried in turn.
+// The host's name is resolved by the deadline (server_list.h), and its addresses are tried in turn.
 // A call that is late closes the connection; the server itself ends the statement about then.
 #ifndef SOTTO_STORE_SQL_POSTGRES_SQL_H_
 #define SOTTO_STORE_SQL_POSTGRES_SQL_H_

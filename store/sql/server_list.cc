@@ -5,10 +5,13 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/host_lookup.h"
 #include "gossip/base/status_macros.h"
-#include "store/sql/host_lookup.h"
+#include "store/sql/database.h"
 #include "store/sql/round_trip.h"
+#include "store/sql/sql_internal.h"
 
 namespace sotto {
 namespace {
@@ -17,6 +20,10 @@ using Clock = std::chrono::steady_clock;
 using Connection = absl::StatusOr<std::unique_ptr<SqlConnection>>;
 
 constexpr std::chrono::seconds kHandshakeExtensionMax{20};
+// A dead name server costs 5 s for each search domain.
+constexpr std::chrono::seconds kLookUpExtension{20};
+
+thread_local LookUpLimits scoped_limits;
 
 // What is left, in equal parts for `parts` things to do.
 SqlTime Share(SqlTime deadline, size_t parts) {
@@ -24,27 +31,32 @@ SqlTime Share(SqlTime deadline, size_t parts) {
   return now + std::max(deadline - now, SqlTime::duration::zero()) / static_cast<int64_t>(parts);
 }
 
-// A name that has no address does not keep us from the others.
-absl::StatusOr<std::vector<ServerPlace>> PlacesOf(const StoreUrl& url, bool each_address,
-                                                  SqlTime deadline) {
-  if (url.hosts.empty()) return std::vector<ServerPlace>{{"", "", url.port}};
-  std::vector<ServerPlace> places;
-  absl::Status first;
-  // Among several, somebody has to be connected to as well.
-  const size_t parts = url.hosts.size() > 1 ? url.hosts.size() + 1 : 1;
-  for (size_t i = 0; i < url.hosts.size(); ++i) {
-    const StoreHost& host = url.hosts[i];
-    const auto addresses = LookUpHost(host.name, url.display, Share(deadline, parts - i));
-    if (!addresses.ok()) {
-      if (first.ok()) first = addresses.status();
-      continue;
-    }
-    for (const std::string& address : *addresses) {
-      places.push_back({host.name, each_address ? address : "", host.port});
-      if (!each_address) break;
-    }
+absl::Status LookUpError(const StoreUrl& url, const std::string& host, const absl::Status& error) {
+  if (absl::IsDeadlineExceeded(error)) {
+    return internal::DbTimeout(url.display, absl::StrCat("resolving the host name ", host));
   }
-  if (places.empty()) return first;
+  return internal::DbError(absl::StatusCode::kUnavailable,
+                           absl::IsNotFound(error) ? codes::kDbHostUnknown : codes::kDbUnavailable,
+                           url.display,
+                           absl::StrCat("cannot resolve the host ", host, ": ", error.message()));
+}
+
+// A name that has no address does not keep us from the others.
+absl::StatusOr<std::vector<ServerPlace>> PlacesOf(const StoreUrl& url, SqlTime deadline) {
+  if (url.hosts.empty()) return std::vector<ServerPlace>{{"", "", url.port}};
+  std::vector<std::string> names;
+  for (const StoreHost& host : url.hosts) names.push_back(host.name);
+  LookUpLimits limits = scoped_limits;
+  limits.versions = IpVersions::kConfigured;
+  limits.deadline = deadline;
+  if (!url.is_deadline_strict) limits.extension = kLookUpExtension;
+  const std::vector<HostAddresses> found = LookUpHosts(names, limits);
+  std::vector<ServerPlace> places;
+  for (size_t i = 0; i < names.size(); ++i) {
+    if (!found[i].ok()) continue;
+    for (const std::string& ip : *found[i]) places.push_back({names[i], ip, url.hosts[i].port});
+  }
+  if (places.empty()) return LookUpError(url, names.front(), found.front().status());
   return places;
 }
 
@@ -70,9 +82,18 @@ void HandshakeDeadline::OnProgress() {
   deadline_ = std::min(limit_, SqlRoundTrip::ForReply(deadline_, step));
 }
 
-Connection ServerList::Connect(const StoreUrl& url, bool each_address, SqlTime deadline,
+LookUpScope::LookUpScope(bool is_first, std::stop_token stop) {
+  scoped_limits.is_first = is_first;
+  scoped_limits.stop = std::move(stop);
+}
+
+LookUpScope::~LookUpScope() { scoped_limits = {}; }
+
+Connection ServerList::Connect(const StoreUrl& url, SqlTime deadline,
                                const ConnectToPlace& connect) {
-  SOTTO_ASSIGN_OR_RETURN(std::vector<ServerPlace> places, PlacesOf(url, each_address, deadline));
+  const SqlTime asked = Clock::now();
+  SOTTO_ASSIGN_OR_RETURN(std::vector<ServerPlace> places, PlacesOf(url, deadline));
+  if (!url.is_deadline_strict) deadline += Clock::now() - asked;
   const std::vector<std::string_view> wishes = WishesOf(url, places.size());
   if (const auto avoided = std::ranges::find(places, avoided_); avoided != places.end()) {
     std::rotate(places.begin(), avoided + 1, places.end());
@@ -100,7 +121,13 @@ Connection ServerList::Connect(const StoreUrl& url, bool each_address, SqlTime d
         deadline +=
             std::max(Clock::now() - (has_answered ? begun : until), Clock::duration::zero());
       }
-      if (first.ok()) first = connection.status();
+      // A server often listens on only one of its host's addresses.
+      const bool is_first_host =
+          places[i].host == places[0].host && places[i].port == places[0].port;
+      if (first.ok() ||
+          (is_first_host && IsServerDown(first) && !IsServerDown(connection.status()))) {
+        first = connection.status();
+      }
       if (ErrorCode(connection.status()) == codes::kDbAuthFailed)
         rejected_login.Update(connection.status());
       if (ErrorCode(connection.status()) == codes::kDbReadOnly) refused.push_back(places[i]);

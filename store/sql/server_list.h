@@ -5,6 +5,8 @@
 // after a failover the list leads to the new primary. Each place has its share of the time that is
 // left, so that a silent one does not take that of those behind it.
 // The time that a server spends on answering is not charged to the others.
+// Host names are resolved for each connection, as in gossip/base/host_lookup.h. Unless the
+// deadline is strict, that time is not charged either.
 // A rejected login does not end the search, but is the result if no server is writable.
 // Threads: one call at a time. Blocking until the deadline.
 #ifndef SOTTO_STORE_SQL_SERVER_LIST_H_
@@ -13,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -49,12 +52,21 @@ class HandshakeDeadline {
   SqlTime limit_;
 };
 
+// Tells ServerList::Connect on this thread how long its Database wants to wait for host names.
+// The drivers between the two take no part in that.
+class LookUpScope {
+ public:
+  // As in LookUpLimits.
+  LookUpScope(bool is_first, std::stop_token stop);
+  ~LookUpScope();
+  LookUpScope(const LookUpScope&) = delete;
+  LookUpScope& operator=(const LookUpScope&) = delete;
+};
+
 class ServerList {
  public:
-  // `each_address`: a host's addresses are places of their own; otherwise it is one place, without
-  // an address. The error of the first place that was refused.
-  absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(const StoreUrl& url, bool each_address,
-                                                         SqlTime deadline,
+  // Each address of a host is a place. Returns the error of the first host that failed.
+  absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(const StoreUrl& url, SqlTime deadline,
                                                          const ConnectToPlace& connect);
   // As SqlDriver::AvoidLastServer.
   size_t AvoidLast();

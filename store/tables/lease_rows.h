@@ -45,6 +45,8 @@ class LeaseRows {
   // The names in ClusterMembers.
   absl::StatusOr<std::set<std::string>> ReadMembers();
   void Disconnect() { connection_.reset(); }
+  // As in Database. Any thread may call it.
+  void StopLookUpWaits() { database_->StopLookUpWaits(); }
 
  private:
   absl::StatusOr<SqlResult> Run(const SqlStatement& statement);

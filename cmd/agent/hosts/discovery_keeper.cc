@@ -167,6 +167,7 @@ void DiscoveryKeeper::Stop(bool remove) {
     changed_.notify_all();
   }
   if (!thread_.joinable()) return;
+  database_->StopLookUpWaits();
   thread_.join();
   if (!remove || !written_) return;
   const absl::Status status = table_.Remove(In(kLeaveDeadline)).status();

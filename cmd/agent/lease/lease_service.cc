@@ -26,6 +26,7 @@
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
+#include "store/tables/lease_rows.h"
 
 namespace sotto {
 namespace {
@@ -241,6 +242,8 @@ void LeaseService::Stop() {
     is_stopping_ = true;
     changed_.notify_one();
   }
+  if (options_.database != nullptr) options_.database->StopLookUpWaits();
+  if (options_.rows != nullptr) options_.rows->StopLookUpWaits();
   thread_.Join();
   driver_->Stop();
   if (change_guard_ != nullptr) change_guard_->Stop();

@@ -1,11 +1,10 @@
 #include "gossip/node/stream/sync_driver.h"
 
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <boost/system/system_error.hpp>
-#include <chrono>
 #include <exception>
 #include <memory>
 #include <utility>
@@ -15,7 +14,6 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
-#include "gossip/base/start_thread.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/node/joiner.h"
 #include "gossip/node/stream/dialer.h"
@@ -27,12 +25,9 @@ namespace asio = boost::asio;
 using asio::awaitable;
 using asio::redirect_error;
 using asio::use_awaitable;
-using asio::ip::tcp;
 using boost::system::error_code;
 
 namespace {
-
-constexpr std::chrono::seconds kResolveTimeout{3};
 
 bool IsHostName(const std::string& contact) { return !ParseEndpoint(contact).ok(); }
 
@@ -90,6 +85,7 @@ awaitable<void> SyncDriver::Sync(SessionPartsRef held, StartSync action) {
   } else {
     const std::string address = joiner_.AddressOf(*contact);
     absl::StatusOr<StreamTarget> resolved = co_await Resolve(address);
+    if (context_.stopped()) co_return;
     result.status = resolved.status();
     if (resolved.ok()) {
       target = *std::move(resolved);
@@ -119,6 +115,20 @@ awaitable<void> SyncDriver::Sync(SessionPartsRef held, StartSync action) {
   if (may_have_more) SweepContacts();
 }
 
+awaitable<HostAddresses> SyncDriver::LookUp(std::string host) {
+  if (context_.stopped()) co_return absl::CancelledError("the node has stopped");
+  const auto wait = name_waits_.emplace(name_waits_.end(), context_.executor());
+  const auto wake = context_.IfRunning([wait] { wait->done.cancel(); });
+  wait->look_up.emplace(host,
+                        [executor = context_.executor(), wake] { asio::post(executor, wake); });
+  error_code cancelled;
+  co_await wait->done.async_wait(redirect_error(use_awaitable, cancelled));
+  if (context_.stopped()) co_return absl::CancelledError("the node has stopped");
+  HostAddresses found = wait->look_up->result();
+  name_waits_.erase(wait);
+  co_return found;
+}
+
 awaitable<absl::StatusOr<StreamTarget>> SyncDriver::Resolve(std::string contact) {
   StreamTarget target;
   target.text = contact;
@@ -129,29 +139,13 @@ awaitable<absl::StatusOr<StreamTarget>> SyncDriver::Resolve(std::string contact)
     dialer_.AddRoute(*literal, &target);
     co_return target;
   }
-  const auto resolver = std::make_shared<tcp::resolver>(context_.executor());
-  // Asio starts a thread for its first lookup. Under co_await, a failure would end the event loop.
-  try {
-    resolver->async_resolve("", "0", tcp::resolver::numeric_service, [](auto&&...) {});
-  } catch (const boost::system::system_error&) {
-    co_return CodedError(absl::StatusCode::kUnavailable, codes::kContactNotResolved,
-                         absl::StrCat(contact, ": ", ThreadLimitError().message()));
-  }
-  const auto timer = std::make_shared<asio::steady_timer>(context_.executor(), kResolveTimeout);
-  timer->async_wait([resolver](const error_code& cancelled) {
-    if (!cancelled) resolver->cancel();
-  });
-  error_code ec;
-  const auto found = co_await resolver->async_resolve(parts->host, absl::StrCat(parts->port),
-                                                      redirect_error(use_awaitable, ec));
-  timer->cancel();
-  if (ec) {
+  const HostAddresses found = co_await LookUp(parts->host);
+  if (!found.ok()) {
     co_return CodedError(
         absl::StatusCode::kUnavailable, codes::kContactNotResolved,
-        absl::StrCat("cannot resolve the seed address ", contact, ": ", ec.message()));
+        absl::StrCat("cannot resolve the seed address ", contact, ": ", found.status().message()));
   }
-  for (const auto& entry : found) {
-    const Endpoint endpoint = FromAsio(entry.endpoint().address(), entry.endpoint().port());
+  for (const Endpoint& endpoint : EndpointsOf(found, parts->port)) {
     dialer_.AddRoute(endpoint, &target);
   }
   co_return target;

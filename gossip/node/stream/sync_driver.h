@@ -7,10 +7,14 @@
 #define SOTTO_GOSSIP_NODE_STREAM_SYNC_DRIVER_H_
 
 #include <boost/asio/awaitable.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <list>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "gossip/base/host_lookup.h"
 #include "gossip/base/member.h"
 #include "gossip/node/joiner.h"
 #include "gossip/node/stream/conversation.h"
@@ -31,8 +35,19 @@ class SyncDriver {
   // Syncs with every address of a contact's host name that is not a live member's. The nodes behind
   // one name may have formed several groups, and reaching one group does not join the others.
   void SweepContacts();
+  // Ends the waits for host names. The context must already be stopped.
+  void Stop() { name_waits_.clear(); }
 
  private:
+  struct NameWait {
+    explicit NameWait(const boost::asio::any_io_executor& executor)
+        : done(executor, boost::asio::steady_timer::time_point::max()) {}
+
+    boost::asio::steady_timer done;  // never expires, and is cancelled by the answer
+    std::optional<AsyncLookUp> look_up;
+  };
+
+  boost::asio::awaitable<HostAddresses> LookUp(std::string host);
   boost::asio::awaitable<void> Sync(SessionPartsRef held, StartSync action);
   boost::asio::awaitable<absl::StatusOr<StreamTarget>> Resolve(std::string contact);
   // Tries the addresses of a resolved host name until a member answers. Skips this node's own.
@@ -48,6 +63,7 @@ class SyncDriver {
   const std::vector<Endpoint> bound_;
   const std::vector<Endpoint> advertised_;
   KeptStreams kept_;
+  std::list<NameWait> name_waits_;
   bool is_sweeping_ = false;
 };
 

@@ -1,70 +1,80 @@
-// Contacts whose host name has several addresses. Real nodes, with a fake resolver.
-#include <dlfcn.h>
+// Contacts with a host name. Real nodes, with a fake resolver.
 #include <gtest/gtest.h>
-#include <netdb.h>
 
+#include <boost/asio/io_context.hpp>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <string_view>
+#include <thread>
 #include <utility>
-#include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "tests/gossip/base/fake_resolver.h"
 #include "tests/gossip/node_fixture.h"
-
-namespace {
-
-std::mutex records_mutex;
-std::vector<std::string> records;  // of peers.test, as "IP:PORT"
-
-void SetRecords(std::vector<std::string> addresses) {
-  const std::lock_guard lock(records_mutex);
-  records = std::move(addresses);
-}
-
-}  // namespace
-
-// Replaces the C library's function in this test program.
-// NOLINTNEXTLINE(readability-identifier-naming,readability-inconsistent-declaration-parameter-name)
-extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* hints,
-                           addrinfo** result) {
-  const auto real = reinterpret_cast<decltype(&getaddrinfo)>(dlsym(RTLD_NEXT, "getaddrinfo"));
-  if (name == nullptr || std::string_view(name) != "peers.test") {
-    return real(name, service, hints, result);
-  }
-  const std::lock_guard lock(records_mutex);
-  for (const std::string& record : records) {
-    const size_t colon = record.find(':');
-    const int error =
-        real(record.substr(0, colon).c_str(), record.substr(colon + 1).c_str(), hints, result);
-    if (error != 0) return error;
-    while (*result != nullptr) result = &(*result)->ai_next;
-  }
-  return records.empty() ? EAI_NONAME : 0;
-}
 
 namespace sotto {
 namespace {
 
-TEST_F(NodeTest, EveryAddressOfANameIsTried) {
-  const auto a = Start(Options("a"));
-  const auto b = Start(Options("b"));
-  const auto c = Start(Options("c"));
-  const auto other_key = Start(Options("other-key", 16));
-  const std::string closed = Address(*Start(Options("gone")));
-  SetRecords({Address(*a), closed, Address(*other_key), Address(*b), Address(*c)});
-  EXPECT_EQ(a->Join({"peers.test:1"}, seconds(60)).value_or(0), 1);
+class ContactNamesTest : public NodeTest {
+ protected:
+  // All nodes have one port, because a contact has only one.
+  std::unique_ptr<Node> StartAt(const std::string& ip, NodeOptions options) {
+    options.bind = {absl::StrCat(ip, ":", port_)};
+    std::unique_ptr<Node> node = Start(std::move(options));
+    port_ = node->View()->bound.front().port;
+    return node;
+  }
+  std::string Contact(const std::string& name) const { return absl::StrCat(name, ":", port_); }
+
+  FakeResolver& resolver_ = FakeResolver::Get();
+  uint16_t port_ = 0;
+};
+
+TEST_F(ContactNamesTest, EveryAddressOfANameIsTried) {
+  const auto a = StartAt("127.0.53.1", Options("a"));
+  const auto b = StartAt("127.0.53.2", Options("b"));
+  const auto c = StartAt("127.0.53.3", Options("c"));
+  const auto other_key = StartAt("127.0.53.4", Options("other-key", 16));
+  const std::string closed = "127.0.53.5";
+  resolver_.Set("peers.test", {"127.0.53.1", closed, "127.0.53.4", "127.0.53.2", "127.0.53.3"});
+  EXPECT_EQ(a->Join({Contact("peers.test")}, seconds(60)).value_or(0), 1);
   EXPECT_TRUE(Eventually([&] { return Alive(*a) == 3 && Alive(*b) == 3 && Alive(*c) == 3; }));
 }
 
-TEST_F(NodeTest, ANameThatLeadsOnlyToThisNodeIsResolvedAgain) {
-  const auto a = Start(Options("a"));
-  const auto b = Start(Options("b"));
-  SetRecords({Address(*a)});
-  EXPECT_FALSE(a->Join({"peers.test:1"}, seconds(60)).ok());
+TEST_F(ContactNamesTest, ANameThatLeadsOnlyToThisNodeIsResolvedAgain) {
+  const auto a = StartAt("127.0.53.1", Options("a"));
+  const auto b = StartAt("127.0.53.2", Options("b"));
+  resolver_.Set("peers.test", {"127.0.53.1"});
+  EXPECT_FALSE(a->Join({Contact("peers.test")}, seconds(60)).ok());
   EXPECT_TRUE(a->View()->contacts.at(0).is_self);
-  SetRecords({Address(*a), Address(*b)});
+  resolver_.Set("peers.test", {"127.0.53.1", "127.0.53.2"});
   EXPECT_TRUE(Eventually([&] { return Alive(*b) == 2 && !a->View()->contacts.at(0).is_self; }));
+}
+
+TEST_F(ContactNamesTest, ASilentNameDelaysNeitherAnotherNameNorTheStop) {
+  const auto a = StartAt("127.0.53.1", Options("a"));
+  resolver_.Hold("silent.test");
+  resolver_.Set("a.test", {"127.0.53.1"});
+  NodeOptions options = Options("b");
+  options.join = {Contact("silent.test"), Contact("a.test")};
+  const auto b = StartAt("127.0.53.2", std::move(options));
+  resolver_.AwaitCall("silent.test");
+  EXPECT_TRUE(Eventually([&] { return Alive(*a) == 2; }));
+}
+
+TEST_F(ContactNamesTest, APendingLookUpDoesNotKeepTheProgramsLoopRunning) {
+  resolver_.Hold("pending.test");
+  {
+    boost::asio::io_context io;
+    NodeOptions options = Options("a");
+    options.io = &io;
+    options.join = {"pending.test:1"};
+    std::unique_ptr<Node> node = Start(std::move(options));
+    const std::jthread loop([&io] { io.run(); });
+    resolver_.AwaitCall("pending.test");
+    node.reset();
+  }
+  resolver_.Release("pending.test");  // the answer must not reach the destroyed loop
+  EXPECT_EQ(resolver_.Calls("pending.test"), 1);
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ class Servers : public testing::Test {
     const auto parsed = ParseStoreUrl(url);
     EXPECT_THAT(parsed, IsOk()) << url;
     const auto made =
-        list_.Connect(*parsed, /*each_address=*/true, steady_clock::now() + seconds(8),
+        list_.Connect(*parsed, steady_clock::now() + seconds(8),
                       [this](const ServerPlace& place, std::string_view attrs,
                              SqlTime until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
                         shares_.push_back(until - steady_clock::now());

@@ -1,6 +1,7 @@
 #include "cmd/agent/keys/scheduling/key_thread.h"
 
 #include <chrono>
+#include <stop_token>
 #include <variant>
 
 #include "cmd/agent/keys/key_reconciler.h"
@@ -24,12 +25,18 @@ void KeyThread::Begin(Node* node, const LogSink& log) {
 void KeyThread::Stop() {
   subscription_ = nullptr;
   waker_.Stop();
-  if (thread_.joinable()) thread_.join();
+  if (thread_.joinable()) {
+    keys_->parts().database.StopLookUpWaits();
+    thread_.join();
+  }
   NoteProgress();
 }
 
 void KeyThread::Run() {
   NameThread("sotto-keys");
+  // An agent stops its commands and steps before this thread, and they share the database.
+  const std::stop_callback on_stop(env_.stop_token(),
+                                   [this] { keys_->parts().database.StopLookUpWaits(); });
   const KeySettings& options = keys_->settings();
   auto last = KeyWaker::Clock::now() - options.poll;  // the first step comes at once
   while (true) {
