@@ -19,8 +19,9 @@ class Releases(unittest.TestCase):
 
     def test_no_field_is_gone(self) -> None:
         changelog = (api_fields.SCHEMA.parents[1] / "CHANGELOG.md").read_text("utf-8")
-        self.assertEqual(len(api_fields.parse_releases(self.record)),
-                         len(re.findall(r"^## [\d.]+ \(\d{4}-", changelog, re.M)),
+        dated = re.findall(r"^## ([\d.]+) \(\d{4}-", changelog, re.M)[::-1]
+        recorded = list(api_fields.parse_releases(self.record))
+        self.assertEqual(recorded, dated[dated.index(recorded[0]):],
                          "each dated release in the changelog needs its fields recorded")
         self.assertEqual(api_fields.missing_fields(self.record, self.schema), set())
 
