@@ -114,16 +114,15 @@ check_packages() {
   step "the packages in a fresh Debian" 5400 tests/package/fresh_debian.py
   step "the first week on three systemd hosts" 7200 tests/package/first_week.py
   step "routine work behind a virtual IP address" 7200 tests/package/routine_work.py
-  tests "earlier releases and DNS resolvers" 7200 --config=manual //tests/e2e:released_test \
-    //tests/discovery:resolvers_test
+  tests "DNS resolvers" 7200 --config=manual //tests/discovery:resolvers_test
   tests "the rolling deploy" 1800 --config=manual //tests/discovery:deploy_test
   tests "incidents on real daemons" 1800 --config=manual //tests/web:incidents_test
   tests "the interactive demo" 1800 --config=manual //tests/e2e:demo_menu_test
 }
 
 check_previous() {
-  tests "an upgrade and a rollback of replicas" 3600 --config=manual \
-    //tests/compatibility:replica_upgrade_test
+  tests "upgrades, rollbacks and mixed clusters" 7200 --config=manual \
+    //tests/compatibility:upgrade_test //tests/e2e:released_test
   build "build the programs" //cmd/sotto //cmd/sottod &&
     step "the previous release's tests on today's programs" 10800 \
       tests/compatibility/previous_release.py

@@ -88,7 +88,7 @@ def check(work: pathlib.Path, copy: pathlib.Path | None) -> None:
     for name in "sotto", "sottod":
         shutil.copy(ROOT / "bazel-bin/cmd" / name / name, work)
     bazel("test", "--config=manual", f"--test_env=SOTTO_WITH_BORINGSSL={work}",
-          "--test_env=SOTTO_RELEASED_0_8", "//tests/compatibility:tls_libraries_test")
+          "//tests/compatibility:tls_libraries_test")
 
 
 def main() -> int:

@@ -1,7 +1,7 @@
-"""Daemons with BoringSSL, daemons with OpenSSL and release 0.8.0 in one cluster.
+"""Daemons with BoringSSL, daemons with OpenSSL and the previous release in one cluster.
 
 boringssl.py runs this test. SOTTO_WITH_BORINGSSL names the directory of the programs that link
-BoringSSL statically. SOTTO_RELEASED_0_8 names that of 0.8.0, which is otherwise built.
+BoringSSL statically. SOTTO_PREVIOUS names that of the release, which is otherwise built.
 """
 
 import itertools
@@ -15,12 +15,12 @@ import postgres
 from local_cluster import (
     BUILT, Cluster, Programs, loopback_addresses, skip_without_root, temporary_directory)
 from mysql_token_cases import create_certificate
+from previous_programs import previous_programs
 from source_tree import ROOT
 from waiting import Failure, wait_for
 
-sys.path += [f"{ROOT}/tests/e2e", f"{ROOT}/tests/embedding"]
+sys.path.append(f"{ROOT}/tests/embedding")
 from company_pki import P256, P384, PATTERN, RSA, CompanyPki  # noqa: E402
-from released_test import released_programs  # noqa: E402
 
 
 class TlsLibrariesTest(unittest.TestCase):
@@ -28,7 +28,7 @@ class TlsLibrariesTest(unittest.TestCase):
         if "SOTTO_WITH_BORINGSSL" not in os.environ:
             self.skipTest("needs SOTTO_WITH_BORINGSSL")
         self.boring = Programs.at(os.environ["SOTTO_WITH_BORINGSSL"])
-        self.old = released_programs("SOTTO_RELEASED_0_8", "0ff67e4")
+        self.old = previous_programs()
         self.root = pathlib.Path(self.enterContext(temporary_directory()))
         # BoringSSL's own verifier refuses this name in a name constraint.
         self.cluster = self.enterContext(Cluster(str(self.root), name="edge_1", profile="local"))
@@ -114,9 +114,8 @@ class TlsLibrariesTest(unittest.TestCase):
         cluster = self.cluster
         cluster.host("issuer").programs = self.old
         cluster.init("issuer")
+        cluster.join("boring2", cluster.invite("issuer"))
         token = cluster.invite("issuer")
-        with self.assertRaisesRegex(Failure, "Upgrade that issuer"):
-            cluster.join("boring", token)
         self.restart_issuer(BUILT)
         cluster.join("boring", token)
         token = cluster.invite("issuer")

@@ -1,322 +1,148 @@
 #!/usr/bin/python3
-"""This tree in one cluster with each release, and on the files that each release stored.
+"""This tree in one cluster with the previous release, and each on the other's files.
 
-  tests/e2e/released_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
-
-SOTTO_RELEASED_FIRST, SOTTO_RELEASED, and SOTTO_RELEASED_0_2 to SOTTO_RELEASED_0_8
-name directories with the sotto and sottod of the nine releases.
-Without them, this test builds each release once from its commit, which takes minutes.
+previous_programs.py says where the release's programs come from. tests/compatibility has the
+upgrade under traffic, and the files of all earlier releases.
 """
 
 import base64
-import functools
 import os
-import pathlib
 import re
-import shlex
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+for directory in ("../support", "../../cmd/python"):
+    sys.path.append(os.path.join(os.path.dirname(__file__), directory))
 import postgres  # noqa: E402
-from local_cluster import (  # noqa: E402
-    BUILT, Cluster, Programs, call_api, skip_without_root, temporary_directory)
+from local_cluster import BUILT, call_api, skip_without_root, temporary_directory  # noqa: E402
+from previous_programs import previous_programs  # noqa: E402
 from service_cluster import ServiceCluster  # noqa: E402
-from source_tree import ROOT  # noqa: E402
-from waiting import LIMIT_S, Failure, wait_for  # noqa: E402
-sys.path.append(f"{ROOT}/tests/package")
-from first_week import PREVIOUS_RELEASE  # noqa: E402
-from fresh_debian import older_tree  # noqa: E402
-sys.path.append(f"{ROOT}/cmd/python")
 from sotto_client import Client  # noqa: E402
-
-# Neither new node is a seed, so they learn of each other only through old nodes.
-OLD, NEW = [0, 1, 2, 3], [4, 5]
-RELEASE_0_4 = "SOTTO_RELEASED_0_4", "8b95635"
-RELEASE_0_5 = "SOTTO_RELEASED_0_5", "4f76a91"
-RELEASE_0_6 = "SOTTO_RELEASED_0_6", "9c2449c"
-RELEASE_0_7 = "SOTTO_RELEASED_0_7", "7338ad8"
-RELEASE_0_8 = "SOTTO_RELEASED_0_8", "0ff67e4"
+from waiting import LIMIT_S, Failure, wait_for  # noqa: E402
 
 
-@functools.cache
-def build_release(commit):
-    """Returns a directory with the commit's programs. The first release has no packaging."""
-    directory = tempfile.mkdtemp(prefix="sotto-released-")
-    unittest.addModuleCleanup(shutil.rmtree, directory)
-    startup = shlex.split(os.environ.get("SOTTO_BAZEL_STARTUP", ""))
-    with temporary_directory() as work, \
-            older_tree(work, commit) as (tree, base):
-        subprocess.run(["bazel", *startup, base, "build", "--noshow_progress", "//cmd/sotto",
-                        "//cmd/sottod"], cwd=tree, check=True)
-        for name in ("sotto", "sottod"):
-            shutil.copy(f"{tree}/bazel-bin/cmd/{name}/{name}", directory)
-    return directory
+class Fixture(unittest.TestCase):
+    def place(self, count, upgraded=()):
+        """The nodes run the release, except the `upgraded` ones."""
+        folder = self.enterContext(temporary_directory())
+        self.cluster = self.enterContext(ServiceCluster(folder, count, previous_programs()))
+        self.select(upgraded)
+        return self.cluster
 
-
-def released_programs(variable="SOTTO_RELEASED", commit=PREVIOUS_RELEASE):
-    directory = os.environ.get(variable) or build_release(commit)
-    return Programs.at(directory)
-
-
-class MixedCluster(ServiceCluster):
-    """A release creates the files of all nodes. The `upgraded` nodes then run this tree."""
-
-    def __init__(self, folder, count, released, upgraded=()):
-        super().__init__(folder, count)
-        self.released, self.upgraded = released, upgraded
-        self.upgrade(())
-
-    def upgrade(self, nodes):
-        for node in range(len(self.names)):
-            self.host(node).programs = None if node in nodes else self.released
-
-    def create_all(self):
-        super().create_all()
-        self.upgrade(self.upgraded)
-
-
-class LimitedGroup(unittest.TestCase):
-    def test_an_issuer_of_0_3_keeps_the_limit_at_a_join_and_in_a_ca_rotation(self):
-        cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
-        cluster.host("old").programs = released_programs("SOTTO_RELEASED_0_3", "d8f4b08")
-        cluster.init("new")
-        cluster.join("old", cluster.invite("new"))
-        cluster.wait_for_members()
-        cluster.run("new", "issuer", "add", "old", "--yes")
-        [address] = cluster.data("new", "members", "show", "old")["addresses"]
-        token = cluster.invite("new", "--group", "web", "--valid", "1d", "--allow", "service:web",
-                               "--issuer-address", address)
-        wait_for("old has the token", lambda: "web._rule" in cluster.run("old", "invite", "--list"))
-        cluster.join("worker", token)
-        cluster.wait_for_members()
-        self.assertIn("GROUP_RULES_NOT_ENFORCED", cluster.attempt("new", "status").stdout)
-        cluster.run("old", "ca", "rotate", "--yes", "--recovery", "next.recovery")
-        self.assertEqual(cluster.data("new", "members", "show", "worker")["allow"], "service:web")
-        wait_for("the worker refuses the CA key", lambda: "is limited" in cluster.attempt(
-            "old", "issuer", "add", "worker", "--yes").stdout)
-
-
-class RejoinAtAnOlderIssuer(unittest.TestCase):
-    def setUp(self):
-        self.cluster = cluster = self.enterContext(
-            Cluster(self.enterContext(temporary_directory())))
-        cluster.host("old").programs = released_programs("SOTTO_RELEASED_0_3", "d8f4b08")
-        cluster.init("new")
-        cluster.join("w", cluster.invite("new", "--group", "web", "--valid", "1d",
-                                         "--allow", "service:web"))
-        cluster.join("old", cluster.invite("new"))
-        cluster.wait_for_members()
-        cluster.run("new", "issuer", "add", "old", "--yes")
+    def select(self, upgraded):
+        for node in range(len(self.cluster.names)):
+            self.cluster.host(node).programs = BUILT if node in upgraded else None
 
     def expect(self, what, condition):
         wait_for(what, condition, interval_s=0.1, retry_on=(Failure,),
                  details=self.cluster.log_tails)
 
-    def rejoin(self, node, issuer, *flags):
-        self.cluster.stop(node)
-        self.cluster.local(node, "join", self.cluster.invite(issuer, node), "--yes", "--no-start",
-                           "--rejoin", "--dir", str(self.cluster.home(node)), *flags)
-        self.cluster.launch(node)
 
-    def expect_rule(self, observer, rule):
-        for node in ("w", observer):
-            self.expect(f"{node} limits w to {rule}", lambda: "w" in self.cluster.alive(node)
-                        and self.cluster.data(node, "members", "show", "w").get("allow") == rule)
-
-    def replace_worker(self):
-        self.cluster.stop("w")
-        self.expect("w has left", lambda: "w" not in self.cluster.alive("old"))
-        shutil.rmtree(self.cluster.home("w"))
-        self.cluster.join("w", self.cluster.invite("old", "w"), start=False)
-        self.cluster.launch("w")
-
-    def test_the_host_refuses_until_the_operator_lifts_the_limit(self):
-        with self.assertRaisesRegex(Failure, "GROUP_RULES_NOT_ENFORCED"):
-            self.rejoin("w", "old")
-        self.expect("the limit is lifted", lambda: self.cluster.run(
-            "new", "invite", "--group", "web", "--unlimited"))
-        self.rejoin("w", "old")
-        self.expect_rule("new", None)
-
-    def test_a_replacement_without_the_group_is_revoked(self):
-        self.replace_worker()
-        self.expect("new revokes w", lambda: any(
-            "lost its limited group web" in row["detail"]
-            for row in self.cluster.data("new", "events")))
-        self.cluster.wait_for_members("new", "old")
-        self.rejoin("w", "new")
-        self.expect_rule("new", "service:web")
-
-    def test_a_replacement_that_became_an_issuer_is_reported(self):
-        self.cluster.stop("new")
-        self.replace_worker()
-        self.cluster.wait_for_members("old", "w")
-        self.cluster.run("old", "issuer", "add", "w", "--yes")
-        self.cluster.start("new")
-        self.expect("new warns", lambda: "lost their limited group in a rejoin: w"
-                    in self.cluster.attempt("new", "-o", "json", "status").stdout)
-        self.cluster.wait_for_members()
-
-    def test_hosts_refuse_a_new_ca_that_has_lost_the_rules(self):
-        self.cluster.attempt("old", "ca", "rotate", "--yes", "--compromised", "--recovery", "next")
-        self.cluster.wait_for_members("old")
-        for node in ("w", "new"):
-            with self.assertRaisesRegex(Failure, "GROUP_RULES_NOT_ENFORCED"):
-                self.rejoin(node, "old", "--new-ca")
-        # The upgraded issuer knows neither the host nor the rule.
-        self.cluster.stop("old")
-        self.cluster.host("old").programs = None
-        self.cluster.start("old")
-        self.rejoin("w", "old", "--new-ca")
-        self.expect_rule("old", "none")
-        self.expect("old warns", lambda: "so they may use nothing: w"
-                    in self.cluster.attempt("old", "-o", "json", "status").stdout)
-        self.cluster.attempt("old", "invite", "--group", "web", "--unlimited")
-        self.expect_rule("old", None)
-
-
-class AmongReleasedNodes(unittest.TestCase):
-    def setUp(self):
-        work = self.enterContext(temporary_directory())
-        self.cluster = MixedCluster(f"{work}/c", 6, released_programs(), tuple(NEW))
-        self.addCleanup(self.cluster.close)
-        self.cluster.form()
-        self.assertEqual(self.cluster.attempt(0, "state", "ls").returncode, 2, "not a release")
-
-    def exchange(self, value):
-        cluster = self.cluster
-        for writer, reader in (NEW, NEW[::-1]):
-            cluster.run(writer, "state", "set", f"from{writer}", value)
-            wait_for(f"node {reader} has the value", lambda: value in cluster.attempt(
-                reader, "-o", "tsv", "state", "ls", f"from{writer}").stdout)
-
-    def wait_for_traffic(self):
-        """Until each old node has received about two rounds of probes from every member."""
-        for node, start in [(node, self.frames(node)["received"]) for node in OLD]:
-            wait_for("more probes", lambda: self.frames(node)["received"] > start + 20)
-
-    def frames(self, node):
-        return self.cluster.data(node, "status")["frames"]
-
-    def evidence(self):
-        return [(self.cluster.log(node), self.frames(node)["dropped"]) for node in OLD]
-
-    def test_state_converges_and_the_old_nodes_log_nothing(self):
-        cluster = self.cluster
-        self.wait_for_traffic()
-        before = self.evidence()
-        self.exchange("small")
-        self.exchange("x" * 16_000)  # this one needs a TLS fetch
-        for node in NEW:
-            cluster.run(node, "services", "add", "web", "8080")
-        cluster.wait_for_addresses("web", NEW, NEW)
-        self.wait_for_traffic()
-        self.assertEqual(self.evidence(), before)
-
-        # A node that starts with a document causes only the usual lines about its restart.
-        cluster.stop_for_restart(NEW[0])
-        cluster.launch(NEW[0])
-        cluster.wait_for_addresses("web", NEW, NEW)
-        self.exchange("after the restart")
-        for node, (log, _) in zip(OLD, before):
-            lines = cluster.log(node)[len(log):].splitlines()
-            unusual = [line for line in lines if not re.search(r" info | member_", line)]
-            self.assertEqual(unusual, [])
-            self.assertNotRegex(log, "frame_rejected|sync_refused")
-
-
-class BesideRelease020(unittest.TestCase):
-    def test_it_sees_a_tagged_instance_and_keeps_it_after_a_rollback(self):
-        work = self.enterContext(temporary_directory())
-        released = released_programs("SOTTO_RELEASED_0_2", "eec99be")
-        cluster = MixedCluster(f"{work}/c", 2, released, (1,))
-        self.addCleanup(cluster.close)
+class MixedCluster(Fixture):
+    def test_state_and_services_converge_and_the_release_logs_no_complaint(self):
+        # Neither new node is a seed, so they learn of each other only through old nodes.
+        old, new = [0, 1], [2, 3]
+        cluster = self.place(4, new)
         cluster.form()
-        self.assertEqual(cluster.attempt(0, "services", "--tag", "a").returncode, 2, "not 0.2.0")
-        long_tags = [word for digit in "1234567" for word in ("--tag", digit * 1024)]
-        cluster.run(1, "services", "add", "node_exporter", "9100")
-        cluster.run(1, "services", "add", "job", "1", "--ttl", "1h", "--remove-after", "1h")
-        cluster.run(1, "services", "add", "web", "8080", "--label", "zone=a",
-                    "--tag", "rule=Host(`a`)", *long_tags)
+        for value in "small", "x" * 16_000:  # the second needs a TLS fetch
+            for writer in old[0], new[0]:
+                cluster.run(writer, "state", "set", f"from{writer}", value)
+                for reader in old[1], new[1]:
+                    self.expect(f"node {reader} has the value", lambda: value in cluster.run(
+                        reader, "-o", "tsv", "state", "ls", f"from{writer}"))
+        for node in old + new:
+            cluster.run(node, "services", "add", "web", "8080", "--tag", "blue")
+        cluster.wait_for_addresses("web", old + new)
+        cluster.stop_for_restart(new[0])
+        cluster.start(new[0])
+        cluster.wait_for_addresses("web", old + new)
+        for node in old:
+            def frames():
+                return cluster.data(node, "status")["frames"]
 
-        def served(node):
-            return [(row["service"], row["port"], row["labels"])
-                    for row in cluster.data(node, "services", "--served")]
+            start = frames()["received"]
+            self.expect("two more rounds of probes", lambda: frames()["received"] > start + 12)
+            for reason in "bad_version", "decode", "semantic", "bad_signature":
+                self.assertEqual(frames()["dropped"][reason], 0, reason)
+            lines = cluster.log(node).splitlines()
+            self.assertEqual([line for line in lines if not re.search(" info | member_", line)], [])
 
-        wait_for("0.2.0 is ready", lambda: cluster.attempt(0, "services").returncode == 0)
-        expected = [("web", 8080, {"zone": "a"})]
-        wait_for("0.2.0 serves the tagged instance", lambda: served(0) == expected)
-        template = pathlib.Path(work, "template")
-        template.write_text("{{#services.web.blue}}{{member}}{{/services.web.blue}}")
-        for words in (("render", "--template", template, "--min", "0"), ("services", "--tag", "a"),
-                      ("services", "add", "db", "1", "--tcp", "--tls")):
-            done = subprocess.run([BUILT.sotto, *cluster.cli(0, *words)[1:]], capture_output=True,
-                                  text=True, check=False)
-            self.assertIn("DAEMON_TOO_OLD", done.stderr)
-        cluster.run(1, "services", "drain", "--all")
-        cluster.run(1, "services", "undrain", "web")
-        cluster.stop_for_restart(1)
-        cluster.upgrade(())
-        cluster.launch(1)
-        wait_for("the node is ready", lambda: cluster.attempt(1, "services").returncode == 0)
-        self.assertEqual(served(1), expected)
-        self.assertEqual([row["id"] for row in cluster.data(1, "services", "local")],
-                         ["job", "web"])
-        self.assertFalse(list(pathlib.Path(work).rglob("*.corrupt")))
-
-
-class BesideRelease030(unittest.TestCase):
-    def test_topics_work_both_ways_and_a_prefix_reports_the_old_member(self):
-        released = released_programs("SOTTO_RELEASED_0_3", "d8f4b08")
-        folder = self.enterContext(temporary_directory())
-        cluster = self.enterContext(MixedCluster(folder, 2, released, [1]))
+    def test_a_prefix_subscription_has_no_gap_in_either_direction(self):
+        cluster = self.place(2, [1])
         cluster.form()
         signal.signal(signal.SIGALRM, lambda *_: self.fail("the test timed out"))
         signal.alarm(2 * LIMIT_S)
         self.addCleanup(signal.alarm, 0)
         old, new = (Client(cluster.socket_path(node), LIMIT_S) for node in (0, 1))
-        prefix = self.enterContext(new.subscribe("rooms/", prefix=True))
-        self.assertIn(("gap", "n1", b"", "sender_too_old"), prefix)
+        for sender, receiver in (old, new), (new, old):
+            with receiver.subscribe("rooms/", prefix=True) as items:
+                self.assertEqual(next(iter(items)).kind, "ready")
+                sender.publish("halls/1", "unwanted")
+                sender.publish("rooms/1", "hello")
+                item = next(iter(items))
+                self.assertEqual((item.kind, item.topic, item.payload),
+                                 ("message", "rooms/1", b"hello"))
+        for node in 0, 1:
+            self.assertNotIn("VERSION_MISMATCH", cluster.run(node, "status", "-o", "json"))
 
-        def warns():
-            return "VERSION_MISMATCH" in cluster.attempt(1, "status", "-o", "json").stdout
+    def rejoin_limited_host(self, upgraded):
+        cluster = self.place(2, upgraded)
+        cluster.init(0)
+        cluster.join(1, cluster.invite(0, "--group", "web", "--valid", "1d",
+                                       "--allow", "service:web"))
+        cluster.wait_for_members()
+        before = cluster.data(1, "members", "show", "n2")["certificate_sha256"]
+        cluster.stop(1)
+        cluster.local(1, "join", cluster.invite(0, "n2"), "--yes", "--no-start", "--rejoin",
+                      "--dir", str(cluster.home(1)))
+        cluster.start(1)
+        cluster.wait_for_members()
+        for node in 0, 1:
+            member = cluster.data(node, "members", "show", "n2")
+            self.assertEqual(member.get("allow"), "service:web")
+            self.assertNotEqual(member["certificate_sha256"], before)
 
-        wait_for("the warning", warns)
-        for sender, receiver, topic in ((old, new, "rooms/1"), (new, old, "rooms/2")):
-            with receiver.subscribe(topic) as items:
-                self.assertIn("ready", (item.kind for item in items))
-                sender.publish(topic, "hello")
-                self.assertIn(b"hello", (item.payload for item in items))
-        self.assertIn("DAEMON_TOO_OLD", cluster.execute(
-            [BUILT.sotto, *cluster.cli(0, "topic", "subscribe", "--prefix", "r")[1:]]).stderr)
+    def test_a_limited_host_of_the_release_rejoins_at_this_tree(self):
+        self.rejoin_limited_host(upgraded=[0])
+
+    def test_a_limited_host_of_this_tree_rejoins_at_the_release(self):
+        self.rejoin_limited_host(upgraded=[1])
+
+    def test_the_release_rotates_the_ca_after_a_rollback_while_a_host_is_dead(self):
+        """The release knows the dead host only from the roster that this tree wrote."""
+        cluster = self.place(2, [0, 1])
+        cluster.form(with_tokens=True)
+        self.expect("the roster has the host",
+                    lambda: "\nn2 " in cluster.execute(["cat", "n1/state/roster"]).stdout)
+        cluster.kill(1)
+        cluster.wait_for_members(0)
         cluster.stop_for_restart(0)
-        cluster.upgrade([0, 1])
+        self.select(())
         cluster.start(0)
-        old.publish("rooms/3", "upgraded")
-        self.assertIn("rooms/3", (item.topic for item in prefix))
-        wait_for("the end of the warning", lambda: not warns())
+        [old] = cluster.data(0, "ca", "status")["cas"]
+        cluster.spawn("rotate", cluster.cli(0, "ca", "rotate", "--yes", "--timeout", "100s",
+                                            "--recovery", f"{cluster.folder}/next.recovery"))
+        self.expect("the rotation starts", lambda: len(cluster.data(0, "ca", "status")["cas"]) == 2)
+        cluster.start(1)
+        for node in 0, 1:
+            self.expect(f"node {node} retires the old CA",
+                        lambda: old not in cluster.data(node, "ca", "status")["cas"])
+        cluster.wait_for_members()
 
 
-class StoredState(unittest.TestCase):
-    """Each test upgrades both nodes of a cluster that a release has set up."""
+class StoredState(Fixture):
+    """The release sets up two nodes. Both then stop, and start with the other version."""
 
-    def start(self, *release, with_tokens=True):
-        work = self.enterContext(temporary_directory())
-        self.cluster = MixedCluster(f"{work}/c", 2, released_programs(*release))
-        self.addCleanup(self.cluster.close)
-        self.cluster.form(with_tokens)
-        return self.cluster
+    def setUp(self):
+        self.place(2).form(with_tokens=True)
 
     def switch(self, upgraded, while_stopped=lambda node: None):
         cluster = self.cluster
         for node in (0, 1):
             cluster.kill(node)
-        cluster.upgrade(upgraded)
+        self.select(upgraded)
         for node in (0, 1):
             while_stopped(node)
             cluster.launch(node)
@@ -325,21 +151,16 @@ class StoredState(unittest.TestCase):
                         "--timeout", "50s")
             self.assertNotRegex(cluster.log(node), "CORRUPT|DAMAGED")
 
-    def test_first_release(self):
-        cluster = self.start("SOTTO_RELEASED_FIRST", "4a81758", with_tokens=False)
-        self.switch((0, 1))
-        cluster.run(0, "keys", "rotate", "--yes")
+    def test_a_token_outlasts_an_upgrade_and_a_rollback(self):
+        cluster = self.cluster
+        for name, upgraded in ("late", (0, 1)), ("later", ()):
+            token = cluster.invite(0)
+            self.switch(upgraded)
+            cluster.local(0, "join", token, "--dir", name, "--name", name, "--no-start",
+                          "--bind", f"{cluster.addresses[0]}:7960")
 
-    def test_second_release(self):
-        cluster = self.start()
-        cluster.run(0, "keys", "rotate", "--yes")
-        token = cluster.invite(0)
-        self.switch((0, 1))
-        cluster.local(0, "join", token, "--dir", "late", "--name", "late", "--no-start",
-                      "--bind", f"{cluster.addresses[0]}:7960")
-
-    def test_0_2_starts_with_a_render_report(self):
-        cluster = self.start("SOTTO_RELEASED_0_2", "eec99be")
+    def test_the_release_starts_with_a_render_report(self):
+        cluster = self.cluster
         self.switch((0, 1))
         home = cluster.home(0)
         (home / "template").write_text("{{#members}}member {{/members}}")
@@ -351,39 +172,10 @@ class StoredState(unittest.TestCase):
                 render.kill()
         self.switch(())
 
-    def test_0_2_with_rollbacks_and_backups(self):
-        self.roll_back_and_restore(self.start("SOTTO_RELEASED_0_2", "eec99be"))
-
-    def test_0_3_with_rollbacks_and_backups(self):
-        self.roll_back_and_restore(self.start("SOTTO_RELEASED_0_3", "d8f4b08"))
-
-    def test_0_4_with_rollbacks_and_backups(self):
-        self.roll_back_with_tags_and_rules(self.start(*RELEASE_0_4))
-
-    def test_0_5_with_rollbacks_and_backups(self):
-        self.roll_back_with_tags_and_rules(self.start(*RELEASE_0_5))
-
-    def test_0_6_with_rollbacks_and_backups(self):
-        self.roll_back_with_tags_and_rules(self.start(*RELEASE_0_6))
-
-    def test_0_7_with_rollbacks_and_backups(self):
-        self.roll_back_with_tags_and_rules(self.start(*RELEASE_0_7))
-
-    def test_0_8_with_rollbacks_and_backups(self):
-        self.roll_back_with_tags_and_rules(self.start(*RELEASE_0_8))
-
-    def roll_back_with_tags_and_rules(self, cluster):
+    def test_rollbacks_and_backups(self):
+        cluster = self.cluster
         cluster.run(0, "tags", "set", "zone=a", "--persist")
         cluster.invite(0, "--group", "web", "--valid", "1d", "--allow", "service:web")
-
-        def check_additions_of_0_4():
-            self.assertEqual(cluster.data(0, "members", "show", cluster.names[0])["tags"],
-                             {"zone": "a"})
-            self.assertIn("service:web", cluster.run(0, "invite", "--rules"))
-
-        self.roll_back_and_restore(cluster, check_additions_of_0_4)
-
-    def roll_back_and_restore(self, cluster, after_each_step=lambda: None):
         cluster.run(0, "services", "add", "web", "8080")
 
         def restore(node):
@@ -406,18 +198,17 @@ class StoredState(unittest.TestCase):
                 1, "state", "ls").stdout)
             self.assertIn("web", cluster.run(0, "services", "local"))
             self.assertEqual([row["id"] for row in cluster.data(0, "invite", "--list")], tokens)
-            after_each_step()
+            self.assertEqual(cluster.data(0, "members", "show", "n1")["tags"], {"zone": "a"})
+            self.assertIn("service:web", cluster.run(0, "invite", "--rules"))
 
 
-class SharedDatabase(unittest.TestCase):
-    """A release sets up three nodes on one PostgreSQL server. They restart one at a time."""
+class SharedDatabase(Fixture):
+    """The release sets up three nodes on one PostgreSQL server. They restart one at a time."""
 
-    def start(self, *release):
+    def setUp(self):
         skip_without_root()
         self.server = self.enterContext(postgres.on_loopback())
-        work = self.enterContext(temporary_directory())
-        self.cluster = cluster = MixedCluster(f"{work}/c", 3, released_programs(*release))
-        self.addCleanup(cluster.close)
+        cluster = self.place(3)
         flags = self.server.store_flags()
         for node in range(3):
             cluster.host(node).settings["store.poll"] = "1s"
@@ -425,7 +216,6 @@ class SharedDatabase(unittest.TestCase):
             cluster.start(node)
         self.agreed_key()
         cluster.run(0, "keys", "rotate", "--yes")
-        return cluster
 
     def key(self, node):
         return call_api(self.cluster.socket_path(node), "status")["key"]["id"]
@@ -460,51 +250,16 @@ class SharedDatabase(unittest.TestCase):
         self.assertEqual(
             self.server.query("SELECT Value FROM ClusterKeys WHERE State = 'ACTIVE'"), [value])
 
-    def upgrade(self, *release):
-        cluster = self.start(*release)
-        self.switch([0], None)
+    def test_upgrade_rollback_and_upgrade(self):
+        for programs in BUILT, previous_programs():
+            self.switch([0], programs)
+            self.rotate_by_sql()
+            self.switch([1, 2], programs)
+            self.cluster.run(1, "keys", "rotate", "--now", "--yes")
+            self.cluster.run(2, "keys", "verify")
+        self.switch([0, 1, 2], BUILT)
         self.rotate_by_sql()
-        self.switch([1, 2], None)
-        cluster.run(1, "keys", "rotate", "--now", "--yes")
-        cluster.run(2, "keys", "verify")
-        return cluster
-
-    def test_first_release(self):
-        self.upgrade("SOTTO_RELEASED_FIRST", "4a81758")
-
-    def test_second_release(self):
-        self.upgrade()
-
-    def test_0_2(self):
-        self.upgrade("SOTTO_RELEASED_0_2", "eec99be")
-
-    def test_0_3_with_a_rollback(self):
-        self.roll_back_and_upgrade(self.upgrade("SOTTO_RELEASED_0_3", "d8f4b08"))
-
-    def test_0_4_with_a_rollback(self):
-        self.roll_back_and_upgrade(self.upgrade(*RELEASE_0_4))
-
-    def test_0_5_with_a_rollback(self):
-        self.roll_back_and_upgrade(self.upgrade(*RELEASE_0_5))
-
-    def test_0_6_with_a_rollback(self):
-        self.roll_back_and_upgrade(self.upgrade(*RELEASE_0_6))
-
-    def test_0_7_with_a_rollback(self):
-        self.roll_back_and_upgrade(self.upgrade(*RELEASE_0_7))
-
-    def test_0_8_with_a_rollback(self):
-        self.roll_back_and_upgrade(self.upgrade(*RELEASE_0_8))
-
-    def roll_back_and_upgrade(self, cluster):
-        self.switch([0], cluster.released)
-        self.rotate_by_sql()
-        self.switch([1, 2], cluster.released)
-        cluster.run(1, "keys", "rotate", "--now", "--yes")
-        cluster.run(2, "keys", "verify")
-        self.switch([0, 1, 2], None)
-        self.rotate_by_sql()
-        cluster.run(2, "keys", "verify")
+        self.cluster.run(2, "keys", "verify")
 
 
 if __name__ == "__main__":

@@ -5,12 +5,11 @@ A step of tools/check --all. Needs micromamba.
   tests/examples/own_libraries.py [--work DIR] [bazel | cmake]
 
 The libraries are conda-forge's, and the build must use no system copy of them. The example's test
-then runs. The daemon joins a sottod of 0.5.0, and the CLI rotates the key through it.
-SOTTO_RELEASED_0_5 names a directory with the programs of 0.5.0. Without it, they are built.
+then runs. The daemon joins a sottod of the previous release, and the CLI rotates the key through
+it. SOTTO_PREVIOUS names a directory with that release's programs. Without it, they are built.
 """
 
 import argparse
-import importlib
 import os
 import pathlib
 import re
@@ -18,7 +17,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import unittest
 
 import conda
 import offline_modules
@@ -27,9 +25,8 @@ import team_code
 from embedding import (ROOT, Bazel, Failure, copy_example_daemon, expect_tests_pass, from_the_page,
                        make_repository, run, write)
 from local_cluster import Cluster, Programs, temporary_directory
+from previous_programs import previous_programs
 from waiting import wait_for
-
-sys.path.append(f"{ROOT}/tests/e2e")
 
 PACKAGES = ("libabseil", "libboost-devel", "libprotobuf", "libsqlite", "openssl")
 CMAKE_PACKAGES = ("absl", "Boost", "OpenSSL", "Protobuf", "SQLite3")
@@ -138,8 +135,7 @@ WAYS = {"bazel": build_with_bazel, "cmake": build_with_cmake}
 def check(work: str, ways: list[str]) -> None:
     conda.install(f"{work}/libraries", *PACKAGES, "openssl=3")
     print(conda.versions(f"{work}/libraries", *PACKAGES), flush=True)
-    releases = importlib.import_module("released_test")
-    released = releases.released_programs(*releases.RELEASE_0_5)
+    released = previous_programs()
     for way in ways:
         built = WAYS[way](work)
         expect_no_system_copy(built, f"{work}/libraries")
@@ -160,8 +156,6 @@ def main() -> int:
     except (AssertionError, subprocess.SubprocessError, OSError, LookupError, ValueError) as error:
         print(f"own libraries: {type(error).__name__}: {error}", file=sys.stderr)
         return 1
-    finally:
-        unittest.doModuleCleanups()  # deletes the programs of 0.5.0, if they were built
     return 0
 
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""A cluster of 0.7.0 changes from voters to the database and back, while clients contend.
+"""A cluster changes from voters to the database and back, while clients contend.
 
-SOTTO_RELEASED_0_7 names a directory with that release's programs. Otherwise it is built.
+It starts with the previous release. SOTTO_PREVIOUS names a directory with that release's programs.
+Otherwise it is built.
 """
 
 import concurrent.futures
@@ -10,12 +11,12 @@ import sys
 import time
 import unittest
 
-for directory in ("../support", "../e2e", "."):
+for directory in ("../support", "."):
     sys.path.append(os.path.join(os.path.dirname(__file__), directory))
 import database_test  # noqa: E402
-import released_test  # noqa: E402
 from lock_databases import MariadbServer, PostgresServer  # noqa: E402
 from lock_trial import Trial  # noqa: E402
+from previous_programs import previous_programs  # noqa: E402
 from waiting import wait_for  # noqa: E402
 
 HOSTS = range(3)
@@ -61,12 +62,8 @@ class ChangeTest(unittest.TestCase):
             replicas.deploy(host, granted_by="", programs=programs, keep_state=True)
         replicas.wait_for_current()
         self.assertIn("LOCK_RESET_NEEDED", voters("set", *names).stderr)
-        # 0.7.0 neither reads the highest token nor deletes the row. This floor is in the future.
-        floor = max(one.token for one in trial.holdings) + 10**9 if programs else 1
-        done = voters("reset", *names, "--token-floor", str(floor))
+        done = voters("reset", *names, "--token-floor", "1")
         self.assertEqual(done.returncode, 0, done.stderr)
-        if programs:
-            replicas.server.sql(f"DELETE {SERVER_ROW}")
         self.assertEqual(replicas.server.sql(f"SELECT Id {SERVER_ROW}"), "")
         trial.wait_for_grants(5)
 
@@ -90,7 +87,7 @@ class ChangeTest(unittest.TestCase):
             self.assertEqual(trial.violations(), [])
 
     def test_both_directions(self):
-        self.release = released_test.released_programs("SOTTO_RELEASED_0_7", "7338ad8")
+        self.release = previous_programs()
         setups = [(PostgresServer, True), (MariadbServer, False)]
         with concurrent.futures.ThreadPoolExecutor(len(setups)) as pool:
             for setup, run in [(setup, pool.submit(self.change, *setup)) for setup in setups]:

@@ -19,27 +19,26 @@ from typing import Callable, Sequence
 import systemd_image
 from debian_host import Failure, run
 from fresh_debian import ROOT, pack, pack_older
+from previous_programs import previous_commit
 from systemd_hosts import Host, booted_hosts
 from week_steps import EXAMPLE_PACKAGES, STEPS, Week
-
-PREVIOUS_RELEASE = "de741cc"
 
 Steps = Sequence[Callable[[Week], None]]
 
 
-def arguments(description: str, release: str, steps: Steps) -> argparse.Namespace:
+def arguments(description: str, steps: Steps) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=description,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--packages", metavar="DIR", help="the output of tools/package/deb")
     parser.add_argument("--old-package", metavar="FILE",
-                        help=f"the package sotto to upgrade from (default: {release})")
+                        help="the package sotto to upgrade from (default: the previous release)")
     parser.add_argument("--config", default="fastbuild", help="passed to tools/package/deb")
     parser.add_argument("--image", metavar="DIR",
                         help="keep the Debian image in this directory, and reuse it")
     parser.add_argument("--skip", action="append", default=[], metavar="STEP",
                         choices=[step.__name__ for step in steps],
                         help="omit a step while debugging; the exit status is then 3 at best")
-    parser.set_defaults(release=release, steps=steps)
+    parser.set_defaults(steps=steps)
     return parser.parse_args()
 
 
@@ -47,7 +46,7 @@ def collect_packages(args: argparse.Namespace, work: str) -> str:
     """A directory with old.deb, sotto.deb and sotto-web.deb."""
     share = f"{work}/share"
     os.mkdir(share)
-    shutil.copyfile(args.old_package or pack_older(work, args.config, args.release),
+    shutil.copyfile(args.old_package or pack_older(work, args.config, previous_commit()),
                     f"{share}/old.deb")
     folder = args.packages or os.path.dirname(pack(ROOT, f"{work}/newer", args.config))
     for name in ("sotto", "sotto-web"):
@@ -93,9 +92,9 @@ def run_week(args: argparse.Namespace, work: str) -> None:
             print(f"ok {step.__name__} ({time.monotonic() - began:.0f} s)", flush=True)
 
 
-def main(description: str, release: str, steps: Steps) -> int:
-    """Runs `steps` on new hosts. They find the package of `release` in /share/old.deb."""
-    args = arguments(description, release, steps)
+def main(description: str, steps: Steps) -> int:
+    """Runs `steps` on new hosts. They find the previous release's package in /share/old.deb."""
+    args = arguments(description, steps)
     if os.geteuid() != 0:
         print("error: debootstrap and systemd-nspawn need root", file=sys.stderr)
         return 2
@@ -111,4 +110,4 @@ def main(description: str, release: str, steps: Steps) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(__doc__, PREVIOUS_RELEASE, STEPS))
+    sys.exit(main(__doc__, STEPS))

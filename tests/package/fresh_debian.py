@@ -5,8 +5,8 @@ cluster created by `sotto init`.
 
   tests/package/fresh_debian.py [--config C] [--older COMMIT]     needs root and debootstrap
 
-The older package is built from an older commit, which takes minutes. The test fails if the clone
-lacks that commit.
+The older package is built from the previous release's commit, which takes minutes. The test fails
+if the clone lacks that commit.
 
 systemd does not run there. The test records the systemctl calls of the package's scripts, and runs
 the unit's commands itself. The unit's restrictions are not tested.
@@ -16,6 +16,7 @@ import argparse
 import contextlib
 import glob
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -26,16 +27,16 @@ from typing import Iterator
 
 from debian_host import Debian, Failure, run
 from founding import Founding
+from previous_programs import extract, previous_commit
 from source_tree import ROOT as SOURCE_ROOT
 from waiting import LIMIT_S, wait_for
 
 ROOT = str(SOURCE_ROOT)
 
-OLDER = "0dfed7a"  # the first commit whose packages install
 AUTHORITY = "/etc/sotto/ca"
 NODES = {"gw-1": "/etc/sotto", "gw-2": "/etc/sotto/gw-2", "gw-3": "/etc/sotto/gw-3"}
 
-# What this tree's package asks of systemd in an upgrade. The older package restarts only sottod.
+# What a package asks of systemd in an upgrade.
 RESTARTS = ("try-restart sotto-render@*.service sotto-vip@*.service", "try-restart")
 
 SEEN = "/run/sotto/seen"
@@ -64,9 +65,7 @@ def pack(tree: str, folder: str, config: str, *version: str, startup: str = "") 
 def older_tree(work: str, commit: str) -> Iterator[tuple[str, str]]:
     """Yields the commit's tree and the startup option for its Bazel, which stops at the end."""
     tree, base = f"{work}/tree", f"--output_base={work}/base"
-    os.mkdir(tree)
-    run("git", "-C", ROOT, "archive", f"--output={tree}.tar", commit)
-    run("tar", "-C", tree, "-xf", f"{tree}.tar")
+    extract(commit, pathlib.Path(tree))
     if os.path.exists(f"{ROOT}/.user.bazelrc"):  # this machine's settings
         shutil.copy(f"{ROOT}/.user.bazelrc", tree)
     try:
@@ -78,10 +77,6 @@ def older_tree(work: str, commit: str) -> Iterator[tuple[str, str]]:
 
 def pack_older(work: str, config: str, commit: str) -> str:
     version = ("--version", f"0.0+{commit}")  # lower than every other
-    there = subprocess.run(["git", "cat-file", "-e", f"{commit}:tools/package/deb"], cwd=ROOT,
-                           check=False, stderr=subprocess.DEVNULL)
-    if there.returncode != 0:
-        raise Failure(f"the upgrade test needs commit {commit}; run git fetch --unshallow")
     with older_tree(work, commit) as (tree, base):
         return pack(tree, f"{work}/older", config, *version, startup=base)
 
@@ -263,7 +258,7 @@ def check_way_back(cluster: Cluster, older: str, newer: str) -> None:
 
 def check_removal(cluster: Cluster, systemctl: Systemctl, package: str) -> None:
     cluster.host.run("systemctl enable sottod")
-    systemctl.expect("a rollback and an upgrade", "try-restart", *RESTARTS)
+    systemctl.expect("a rollback and an upgrade", *RESTARTS, *RESTARTS)
     cluster.host.apt("remove sotto")
     systemctl.expect("removing", "stop sotto-render@*.service", "stop sotto-vip@*.service", "stop")
     for node in NODES:
@@ -364,7 +359,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--config", default="fastbuild", help="of tools/package/deb")
-    parser.add_argument("--older", default=OLDER, metavar="COMMIT",
+    parser.add_argument("--older", default=previous_commit(), metavar="COMMIT",
                         help="what to upgrade from (default %(default)s)")
     args = parser.parse_args()
     if os.geteuid() != 0:

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Routine work on three Debian hosts with systemd, while a client uses their virtual IP address:
-an upgrade from 0.3.0, a repeated set-up script, and the replacement of each host under its name.
+an upgrade, a repeated set-up script, and the replacement of each host under its name.
 No step repairs the voters, and no two hosts may have the address at once.
 
 Needs root, debootstrap and systemd-nspawn. Without options, it builds the packages of this tree and
-of 0.3.0, which takes minutes.
+of the previous release, which takes minutes.
 """
 
 import contextlib
@@ -128,4 +128,4 @@ def routine_work(hosts: Week) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(first_week.main(__doc__, "d8f4b08", [routine_work]))
+    sys.exit(first_week.main(__doc__, [routine_work]))

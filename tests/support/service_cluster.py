@@ -37,13 +37,12 @@ class ServiceCluster(Cluster):
         self.place_all(loopback_addresses(count))
 
     def argv(self, node: Node) -> list[str]:
-        """A host with its own programs gets no listeners, because old releases have none."""
         host = self.host(node)
         host.settings.setdefault("log.format", "text")
         listeners = {"dns.bind": f"{host.address}:{DNS_PORT}",
                      "http.bind": f"{host.address}:{HTTP_PORT}", "http.service_discovery": "true"}
         return super().argv(node) + [f"--set={key}={value}" for key, value in listeners.items()
-                                     if not host.programs and key not in host.settings]
+                                     if key not in host.settings]
 
     def _udp_socket(self, node: int) -> socket.socket:
         return socket.socket(type=socket.SOCK_DGRAM)
