@@ -1,13 +1,14 @@
 // Bytes that must not be copied, printed or left behind in memory: keys and what they are made of.
 //
-// Up to 2 KiB are held in OpenSSL's secure heap where one is set up (InitSecureHeap), all else in
-// ordinary memory; wiped on destruction either way. Move-only; no operator<<, no conversion to
-// string. Threads: as a plain value.
+// Core dumps exclude them, and the destructor wipes them. Up to 2 KiB are held in OpenSSL's secure
+// heap where one is set up (InitSecureHeap), which is also locked against swapping. Move-only; no
+// operator<<, no conversion to string. Threads: as a plain value.
 #ifndef SOTTO_CRYPTO_SECRET_BYTES_H_
 #define SOTTO_CRYPTO_SECRET_BYTES_H_
 
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <span>
 
 namespace sotto {
@@ -38,8 +39,10 @@ class SecretBytes {
   size_t size_ = 0;
 };
 
+SecretBytes ConcatSecret(std::initializer_list<std::span<const uint8_t>> parts);
+
 // Sets up a locked heap for secrets, once for a process, before any other use. False if memory
-// could not be locked: secrets then live in ordinary memory, and the caller says so once.
+// could not be locked: secrets can then be swapped out, and the caller says so once.
 bool InitSecureHeap();
 
 }  // namespace sotto

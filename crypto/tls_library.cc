@@ -58,13 +58,13 @@ BIGNUM* PrivateScalarOf(const EVP_PKEY* key) {
   return ec == nullptr ? nullptr : BN_dup(EC_KEY_get0_private_key(ec));
 }
 
-int PrivateKeyHint(std::string_view) { return NID_undef; }
-
 bool SetAgreementPeer(EVP_PKEY_CTX* context, EVP_PKEY* peer) {
   return EVP_PKEY_derive_set_peer(context, peer) == 1;
 }
 
 BIO* NewSecretBio() { return BIO_new(BIO_s_mem()); }  // BoringSSL wipes all memory that it frees
+
+bool IsInSecureHeap(const void*) { return false; }
 
 int ReadTls(SSL* ssl, void* data, size_t size, size_t* count) {
   return Counted(SSL_read(ssl, data, ClampedSize(size)), count);
@@ -102,20 +102,13 @@ BIGNUM* PrivateScalarOf(const EVP_PKEY* key) {
   return EVP_PKEY_get_bn_param(key, OSSL_PKEY_PARAM_PRIV_KEY, &read) == 1 ? read : nullptr;
 }
 
-int PrivateKeyHint(std::string_view der) {
-  const auto* at = reinterpret_cast<const uint8_t*>(der.data());
-  const std::unique_ptr<PKCS8_PRIV_KEY_INFO, OpenSslFree<PKCS8_PRIV_KEY_INFO_free>> key(
-      d2i_PKCS8_PRIV_KEY_INFO(nullptr, &at, static_cast<long>(der.size())));
-  const ASN1_OBJECT* kind = nullptr;
-  if (!key || PKCS8_pkey_get0(&kind, nullptr, nullptr, nullptr, key.get()) != 1) return NID_undef;
-  return OBJ_obj2nid(kind);
-}
-
 bool SetAgreementPeer(EVP_PKEY_CTX* context, EVP_PKEY* peer) {
   return EVP_PKEY_derive_set_peer_ex(context, peer, 0) == 1;
 }
 
 BIO* NewSecretBio() { return BIO_new(BIO_s_secmem()); }
+
+bool IsInSecureHeap(const void* data) { return CRYPTO_secure_allocated(data) == 1; }
 
 int ReadTls(SSL* ssl, void* data, size_t size, size_t* count) {
   return SSL_read_ex(ssl, data, size, count);

@@ -34,12 +34,12 @@ const char* KeyTypeOf(const EVP_PKEY* key);
 std::string CurveOf(const EVP_PKEY* key);
 // The caller frees the result.
 BIGNUM* PrivateScalarOf(const EVP_PKEY* key);
-// The NID of a PKCS #8 key's type, if knowing it makes the parse faster. Otherwise NID_undef.
-int PrivateKeyHint(std::string_view der);
 // For X25519, whose public keys need no validation.
 bool SetAgreementPeer(EVP_PKEY_CTX* context, EVP_PKEY* peer);
 // A memory BIO that is wiped when it is freed.
 BIO* NewSecretBio();
+// BoringSSL has no secure heap.
+bool IsInSecureHeap(const void* data);
 
 // Like OpenSSL's SSL_read_ex and SSL_write_ex. Any result but 1 is for SSL_get_error.
 int ReadTls(SSL* ssl, void* data, size_t size, size_t* count);
