@@ -13,13 +13,14 @@ constexpr CodeInfo kRotationPages[] = {
      "The members replace such a key automatically, usually within seconds. A live member that "
      "cannot store the new key holds up the change.",
      "Run `sotto keys status`. It names the member and its problem."},
-    {"KEY_NOT_DESTROYED", "Some members may still accept a leaked key.",
+    {"KEY_NOT_DESTROYED", "Some members may still accept a leaked key, or Systems still holds it.",
      "Leaked keys are destroyed only when every known host uses a newer key, because a host that "
      "is down would be locked out. A member of a release before 0.3.0 cannot confirm the "
-     "destruction.",
+     "destruction. As a note, the code means that the row ClusterEncryptionKey still holds a "
+     "leaked or exposed key. A cluster with its own row does not write that one.",
      "Start or upgrade the named hosts. To lock out a host that is down, run `sotto keys rotate "
-     "--now "
-     "--yes-lock-out NAME`."},
+     "--now --yes-lock-out NAME`. For the note, run the SQL that `sotto keys status` prints. If "
+     "another cluster uses the row, run `sotto keys rotate --now` there instead."},
     {"STORE_EXPOSED", "An evicted host may still read the cluster key from the shared database.",
      "An eviction cannot revoke the host's database login, and a password change closes no open "
      "connection. sotto notices an evicted sottod that writes to the database. It cannot detect a "

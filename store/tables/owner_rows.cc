@@ -5,12 +5,14 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/discovery.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
 #include "store/tables/key_queries.h"
+#include "store/tables/left_key.h"
 #include "store/tables/order_rows.h"
 #include "store/tables/systems_key.h"
 
@@ -42,6 +44,54 @@ absl::StatusOr<std::set<std::string>> HoldersAmong(SqlTransaction& transaction,
     if (*id == ids[*name] || (stored != nullptr && *stored == value)) holders.insert(*name);
   }
   return holders;
+}
+
+// Whether another cluster uses the shared row, which holds `value`. A stopped cluster may not have
+// imported that value yet.
+absl::StatusOr<bool> IsSharedRowUsed(SqlTransaction& transaction, std::string_view cluster,
+                                     std::string_view value) {
+  SOTTO_ASSIGN_OR_RETURN(const auto others, ListOtherClusters(transaction, cluster));
+  SOTTO_ASSIGN_OR_RETURN(const auto holders, FindKeyHolders(transaction, value));
+  for (const std::string& name : others) {
+    SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadKeysOnly(transaction, name));
+    SOTTO_ASSIGN_OR_RETURN(const bool has_marker, HasOwnRowMarker(transaction, name));
+    if (rows.row != kClusterKeyRow || has_marker) continue;
+    SOTTO_ASSIGN_OR_RETURN(const std::string member, FindOtherMember(transaction, name, ""));
+    if (!member.empty() || holders.contains(name)) return true;
+  }
+  return false;
+}
+
+// The rows of ClusterKeyHistory with a negative time are orders, notes and locks.
+absl::Status DeleteAllButEvents(SqlTransaction& transaction, std::string_view cluster) {
+  for (const char* sql : {"DELETE FROM ClusterKeys WHERE ClusterName = ?",
+                          "DELETE FROM ClusterMembers WHERE ClusterName = ?",
+                          "DELETE FROM ClusterKeyHistory WHERE ClusterName = ? AND At < 0",
+                          "DELETE FROM ClusterMoves WHERE ClusterName = ?"}) {
+    SOTTO_RETURN_IF_ERROR(transaction.Run(sql, {cluster}).status());
+  }
+  constexpr char kDeleteHints[] = "DELETE FROM ClusterDiscovery WHERE Type = ? AND ClusterName = ?";
+  return transaction.Run(kDeleteHints, {kDiscoveryType, cluster}).status();
+}
+
+// `rows` are the cluster's rows from before their deletion.
+absl::Status WriteOnlyKey(SqlTransaction& transaction, const KeyRows& rows, const ClusterKey& key,
+                          const KeyPolicy& policy, const KeyEvent& event) {
+  const std::string_view cluster = key.cluster();
+  KeyRow row;
+  row.generation = key.generation();
+  row.id = key.id();
+  row.state = KeyState::kActive;
+  row.created_ms = row.activated_ms = event.at_ms;
+  row.actor = event.actor;
+  SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(key, policy));
+  const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
+  SOTTO_RETURN_IF_ERROR(
+      WriteSystemsKey(transaction, rows, policy,
+                      {cluster, row.value, event.actor, event.at_ms, UnknownKeyRule::kReplace}));
+  SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster, row));
+  SOTTO_RETURN_IF_ERROR(InsertKeyEvent(transaction, cluster, event));
+  return NotifyKeys(transaction, cluster);
 }
 
 }  // namespace
@@ -139,12 +189,8 @@ absl::StatusOr<std::string> FindSharedRowUser(SqlTransaction& transaction, std::
 }
 
 absl::Status DeleteClusterRows(SqlTransaction& transaction, std::string_view cluster) {
-  for (const char* table : {"ClusterKeys", "ClusterMembers", "ClusterKeyHistory", "ClusterMoves"}) {
-    const std::string sql = absl::StrCat("DELETE FROM ", table, " WHERE ClusterName = ?");
-    SOTTO_RETURN_IF_ERROR(transaction.Run(sql, {cluster}).status());
-  }
-  constexpr char kDeleteHints[] = "DELETE FROM ClusterDiscovery WHERE Type = ? AND ClusterName = ?";
-  return transaction.Run(kDeleteHints, {kDiscoveryType, cluster}).status();
+  SOTTO_RETURN_IF_ERROR(DeleteAllButEvents(transaction, cluster));
+  return transaction.Run("DELETE FROM ClusterKeyHistory WHERE ClusterName = ?", {cluster}).status();
 }
 
 absl::StatusOr<std::string> ReplaceClusterRows(SqlTransaction& transaction, const ClusterKey& key,
@@ -155,21 +201,31 @@ absl::StatusOr<std::string> ReplaceClusterRows(SqlTransaction& transaction, cons
   SOTTO_ASSIGN_OR_RETURN(const bool has_others, HasOtherClusters(transaction, cluster));
   if (has_own_row || has_others || !rows.foreign_row.empty()) RequireOwnRow(cluster, &rows);
   SOTTO_RETURN_IF_ERROR(DeleteClusterRows(transaction, cluster));
-  KeyRow row;
-  row.generation = key.generation();
-  row.id = key.id();
-  row.state = KeyState::kActive;
-  row.created_ms = row.activated_ms = event.at_ms;
-  row.actor = event.actor;
-  SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(key, policy));
-  const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
-  SOTTO_RETURN_IF_ERROR(
-      WriteSystemsKey(transaction, rows, policy,
-                      {cluster, row.value, event.actor, event.at_ms, UnknownKeyRule::kReplace}));
-  SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster, row));
-  SOTTO_RETURN_IF_ERROR(InsertKeyEvent(transaction, cluster, event));
-  SOTTO_RETURN_IF_ERROR(NotifyKeys(transaction, cluster));
+  SOTTO_RETURN_IF_ERROR(WriteOnlyKey(transaction, rows, key, policy, event));
   return rows.row;
+}
+
+absl::StatusOr<std::string> ReplaceCompromisedRows(SqlTransaction& transaction,
+                                                   const ClusterKey& key, const KeyPolicy& policy,
+                                                   bool has_own_row, const KeyEvent& event) {
+  const std::string_view cluster = key.cluster();
+  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster, /*lock=*/false));
+  if (has_own_row) RequireOwnRow(cluster, &rows);
+  SOTTO_ASSIGN_OR_RETURN(LeftKeySearch left, FindLeftKey(transaction, cluster, rows, policy));
+  if (rows.row == kClusterKeyRow) {
+    // The thief could read this row, even if no node has imported its value yet.
+    if (!left.found && !rows.value.empty()) left.found = LeftKey{ShortDigest(rows.value), KeyId{}};
+    SOTTO_ASSIGN_OR_RETURN(const bool is_used, IsSharedRowUsed(transaction, cluster, rows.value));
+    if (is_used) RequireOwnRow(cluster, &rows);
+  }
+  SOTTO_RETURN_IF_ERROR(DeleteAllButEvents(transaction, cluster));
+  SOTTO_RETURN_IF_ERROR(WriteOnlyKey(transaction, rows, key, policy, event));
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows written, ReadKeysOnly(transaction, cluster));
+  if (written.row != kClusterKeyRow && left.found) {
+    left.found->is_stolen = true;
+    SOTTO_RETURN_IF_ERROR(RecordLeftKey(transaction, cluster, *left.found));
+  }
+  return written.row;
 }
 
 }  // namespace sotto

@@ -56,6 +56,12 @@ absl::Status DeleteClusterRows(SqlTransaction& transaction, std::string_view clu
 absl::StatusOr<std::string> ReplaceClusterRows(SqlTransaction& transaction, const ClusterKey& key,
                                                const KeyPolicy& policy, bool has_own_row,
                                                const KeyEvent& event);
+// The same for the cluster's own rows after a compromise. The history's events stay, and the key
+// replaces the one in the row that the cluster used. If another cluster uses that row, or
+// ChooseKeyRow protects it, the old key stays there and is recorded as stolen (left_key.h).
+absl::StatusOr<std::string> ReplaceCompromisedRows(SqlTransaction& transaction,
+                                                   const ClusterKey& key, const KeyPolicy& policy,
+                                                   bool has_own_row, const KeyEvent& event);
 
 }  // namespace sotto
 

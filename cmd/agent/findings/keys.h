@@ -30,6 +30,12 @@ inline constexpr FindingKind kKeyExposedKind = {
 
 inline constexpr FindingKind kKeyNotDestroyedKind = {
     .code = codes::kKeyNotDestroyed, .layer = "keys", .scope = kCluster};
+inline constexpr auto kKeyLeftInRow =
+    Case<2>(kKeyNotDestroyedKind,
+            "the Systems row $0 still holds a key of this cluster that has leaked, or that an "
+            "evicted host may know. sotto does not write that row, because another program or "
+            "cluster may read it. To replace the key, $1")
+        .At(kNote);
 
 inline constexpr FindingKind kKeySpreadStalledKind = {.code = codes::kKeySpreadStalled,
                                                       .layer = "keys",

@@ -115,7 +115,8 @@ constexpr SetupAdvice kRows[] = {
      "Give the current key to each host that has the old one. For the steps"},
     {kReplica, codes::kKeyNotDestroyed,
      "A departed replica stops counting after a few minutes, so wait. Repair any other member that "
-     "is named, or lock it out with `sotto keys rotate --now --yes-lock-out NAME`."},
+     "is named, or lock it out with `sotto keys rotate --now --yes-lock-out NAME`. For a note "
+     "about Systems, run the SQL that `sotto keys status` prints."},
     {kReplica, codes::kKeyStillNeeded,
      "A departed replica stops counting after a few minutes, so wait. Start any other member that "
      "is named, remove it with `sotto forget NAME`, or repeat the command with --yes-lock-out "

@@ -194,6 +194,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
     DescribeDownHosts(*rows, &out);
     out.next_rotation_ms = NextRotationAt(*rows, parts_.options.rotation);
     AddObstacles(*rows, report, &out);
+    parts_.row_watch.Refresh(*rows, &out.notes);
   } else {
     out.store = rows.status();
     AddHeldKeys(&out);

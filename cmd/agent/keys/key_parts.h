@@ -50,9 +50,9 @@ struct KeyParts {
                       hosts, store, survey}};
   StoreProbe probe{{options, env, scheduler, database, roster, sharing, hosts, survey}};
 
-  // Only the key thread uses these.
+  // Only the key thread uses these, apart from KeyRowWatch::Refresh.
   MemberSampler sampler{{options, env, evicted_rows, sharing, probe}};
-  KeyRowWatch row_watch{{options, env, database}};
+  KeyRowWatch row_watch{{options, env, database, keyring, ledger}};
 };
 
 }  // namespace sotto

@@ -107,6 +107,13 @@ std::string RotationWarning(const KeyStatus& status, const RotationOrder& order)
   return text;
 }
 
+std::string LeftKeyWarning(const api::KeyStatus& status) {
+  for (const api::Error& note : status.notes) {
+    if (note.code == codes::kKeyNotDestroyed) return note.code + ": " + note.message + ".";
+  }
+  return "";
+}
+
 Rotation::Rotation(KeyCalls* calls, Pause* pause, RotationView* view, RotationOrder order)
     : calls_(calls), pause_(pause), view_(view), order_(std::move(order)) {}
 
@@ -151,6 +158,7 @@ bool Rotation::Open() {
   if (!first.ok()) return Stop(RotationEnd::kFailed, first.status());
   status_ = *std::move(first);
   record_.cluster = status_.cluster;
+  record_.store = status_.store.url;
   record_.retire_after_s = order_.retire_after_s.value_or(status_.retire_after_s);
   record_.remark = RotationWarning(status_, order_);
   CountDrops();
@@ -198,18 +206,43 @@ absl::StatusOr<PreparedKey> Rotation::Start() {
   return calls_->Prepare(order_.skip, automatic);
 }
 
-// One look, and what it shows of the step. False: it cannot go on.
-bool Rotation::Look(Step step) {
+bool Rotation::ReadStatus() {
   auto look = Patiently([this] { return calls_->Look(/*ask=*/true); });
   if (!look.ok()) return Stop(RotationEnd::kFailed, look.status());
   status_ = *std::move(look);
-  CountDrops();
   record_.security = status_.security.value_or(KeySecurity());
+  record_.left_key = LeftKeyWarning(status_);
+  return true;
+}
+
+// For --now. A member that is cut off can take the new key from the database, but only a live one
+// confirms that it has destroyed the old keys. A replica that has stopped cleanly never returns.
+void Rotation::NameAbsentMembers() {
+  RotationProgress& progress = record_.progress;
+  for (const KeyHolder& member : status_.members) {
+    if (member.living || member.state == "forgotten") continue;
+    std::erase_if(progress.nodes,
+                  [&](const NodeProgress& node) { return node.member.name == member.name; });
+    if (member.trouble != codes::kLeft)
+      progress.nodes.push_back({member, NodeProgress::Kind::kAbsent, 0});
+  }
+  std::ranges::sort(progress.nodes, {}, [](const NodeProgress& node) { return node.member.name; });
+  progress.reached =
+      static_cast<size_t>(std::ranges::count_if(progress.nodes, [&](const auto& node) {
+        return IsThere(node.member, progress.step, record_.to.generation);
+      }));
+}
+
+// One look, and what it shows of the step. False: it cannot go on.
+bool Rotation::Look(Step step) {
+  if (!ReadStatus()) return false;
+  CountDrops();
   // The members have replaced the key meanwhile, for example because it was exposed.
   if (step == Step::kActivate && status_.active.generation > record_.to.generation) {
     record_.to = status_.active;
   }
   record_.progress = ProgressOf(status_, step, record_.to.generation, order_.skip);
+  if (order_.now) NameAbsentMembers();
   for (NodeProgress& node : record_.progress.nodes) {
     node.seconds = StepSeconds();
     if (node.kind != NodeProgress::Kind::kOk) continue;
@@ -315,10 +348,8 @@ bool Rotation::Retire() {
 // The daemon destroys the leaked keys once that locks out no host but those that were named.
 bool Rotation::AwaitDestruction() {
   do {
-    auto look = Patiently([this] { return calls_->Look(/*ask=*/true); });
-    if (!look.ok()) return Stop(RotationEnd::kFailed, look.status());
-    status_ = *std::move(look);
-    record_.security = status_.security.value_or(KeySecurity());
+    if (!ReadStatus()) return false;
+    NameAbsentMembers();
     const KeySecurity& security = record_.security;
     const auto is_catching_up = [&](const std::string& name) {
       const KeyHolder* member = status_.Find(name);

@@ -58,11 +58,16 @@ RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generat
 // What the operator must know before the key changes: "CODE: …", or empty.
 std::string RotationWarning(const KeyStatus& status, const RotationOrder& order);
 
+// "KEY_NOT_DESTROYED: …" if a leaked or exposed key remains in a row of Systems; otherwise empty.
+std::string LeftKeyWarning(const api::KeyStatus& status);
+
 enum class RotationEnd { kDone, kStalled, kInterrupted, kFailed };
 
 // All that is known of the rotation, as it goes on and when it has ended.
 struct RotationRecord {
   std::string cluster;
+  std::string store;     // the daemon's database
+  std::string left_key;  // the LeftKeyWarning of the last look
   KeyName from, to;      // generation 0 of `to`: nothing was begun
   std::string kek;       // that wraps the new key in the store; or empty
   std::string remark;    // what the user is to know of the store: "CODE: …"; or empty
@@ -126,7 +131,9 @@ class Rotation {
   bool AwaitDestruction();
   absl::StatusOr<PreparedKey> Start();
 
+  bool ReadStatus();
   bool Look(Step step);
+  void NameAbsentMembers();
   bool Wait();
   bool Stop(RotationEnd end, absl::Status status = absl::OkStatus());
   void BeginStep(Step step);

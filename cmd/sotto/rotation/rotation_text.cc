@@ -42,8 +42,11 @@ std::string AgeText(const KeyHolder& member) {
 // How a host that is down gets the key.
 std::string NeedText(const KeyHolder& member, const RotationRecord& record, bool is_status) {
   if (is_status && !member.held) return "has not reported its keys";
-  if (member.held.value_or(0) >= record.to.generation)
+  if (member.held.value_or(0) >= record.to.generation) {
+    if (record.is_leak_recorded)
+      return "has the new key, but has not confirmed that it destroyed the older keys";
     return is_status ? "has the active key" : "already has the new key";
+  }
   if (HasLeftSharedStore(member)) return "reads the new key from the database if it returns";
   if (member.in_store) return "reads the new key from the database when it returns";
   if (record.removed && record.kek.empty()) return "is locked out and must rejoin with a token";
@@ -435,7 +438,11 @@ std::string StepText(Step step, const RotationRecord& record) {
   }
   if (step == Step::kRetire) {
     if (record.from.generation == 0) return "there is no older key to retire";
-    if (record.removed && record.is_leak_recorded) return "all older keys are destroyed";
+    if (record.removed && record.is_leak_recorded) {
+      return record.left_key.empty()
+                 ? "all older keys are destroyed"
+                 : "the members reject all older keys, but Systems still has one";
+    }
     if (record.removed) return from + " is removed";
     const char* const kept = record.is_old_key_kept ? kKeptForDownHosts : "";
     if (record.retire_at.empty() || record.retire_after_s == 0) {
@@ -495,7 +502,8 @@ std::string DownHostsText(const RotationRecord& record, bool is_status) {
            return NeedText(node.member, record, is_status);
          })) {
       const bool is_one = names.size() == 1;
-      text += (text.empty() ? "" : " ") + JoinNames(names);
+      text += text.empty() ? "" : " ";
+      text += record.is_leak_recorded ? JoinWords(names) : JoinNames(names);
       text += !left ? Is(names.size()) + "down. " : is_one ? " has left. " : " have left. ";
       text += (is_one ? "It " : "Each ") + need + ".";
     }

@@ -91,6 +91,7 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
     }
     status.retire_after_s = 86'400;
     status.security = security;
+    status.notes = notes;
     status.next.automatic = next != 0 && next_automatic_;
     for (const PaperMember& one : members) status.members.push_back(HolderOf(one));
     return status;
@@ -149,6 +150,7 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
   std::string kek = "main";
   std::string store_code;
   std::optional<cli::KeySecurity> security;  // nothing: a daemon of an earlier release
+  std::vector<api::Error> notes;
   double now = 1000;
   bool stop = false;
   int looks = 0;

@@ -606,6 +606,33 @@ TEST_F(CurrentDaemon, NowPassesOnTheConsentToLockOutAHost) {
   EXPECT_THAT(shown.text, HasSubstr("gw-6 is down."));
 }
 
+TEST_F(CurrentDaemon, NowNamesEveryMemberThatIsNotLiveExceptAStoppedReplica) {
+  world_.member("gw-2").state = "dead";  // it is cut off, and takes the key from the database
+  world_.member("gw-3") = {"gw-3", "left", kNever, 0, "LEFT"};
+  world_.member("gw-4") = {"gw-4", "left", kNever};
+  world_.security->unconfirmed = {"gw-5"};
+  world_.At(5, [&] {
+    world_.member("gw-5").state = "dead";
+    world_.security->unconfirmed.clear();
+  });
+  const Shown shown = RunIt(world_, {.now = true});
+  EXPECT_EQ(shown.exit, 0);
+  EXPECT_THAT(
+      shown.text,
+      AllOf(HasSubstr("gw-2 and gw-5 are down. Each has the new key, but has not confirmed"),
+            HasSubstr("gw-4 has left."), Not(HasSubstr("gw-3"))));
+  EXPECT_EQ(cli::RotationJson(shown.record).at("absent"),
+            boost::json::parse(R"(["gw-2", "gw-4", "gw-5"])"));
+}
+
+TEST_F(CurrentDaemon, NowDoesNotCallAKeyDestroyedThatARowStillHolds) {
+  world_.notes = {{"KEY_NOT_DESTROYED", "a row has it"}};
+  const Shown shown = RunIt(world_, {.now = true});
+  EXPECT_EQ(shown.exit, 0);
+  EXPECT_THAT(shown.text,
+              AllOf(HasSubstr("Systems still has one"), Not(HasSubstr("keys are destroyed"))));
+}
+
 TEST_F(CurrentDaemon, NowNamesTheMembersThatHaveNotConfirmed) {
   world_.security->unconfirmed = {"gw-2", "gw-4"};
   const Shown shown = RunIt(world_, {.timeout_s = 5, .now = true});

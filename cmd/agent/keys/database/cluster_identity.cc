@@ -86,13 +86,19 @@ bool MayMissNewCa(const stored_identity::Row& row, const KeyRows& rows) {
          });
 }
 
-absl::Status CheckNoRecentWriter(SqlTransaction& transaction, const std::string& cluster,
-                                 int64_t now_ms) {
+absl::StatusOr<bool> HasRecentWriter(SqlTransaction& transaction, const std::string& cluster,
+                                     int64_t now_ms) {
   SOTTO_ASSIGN_OR_RETURN(const auto rows, ReadKeyRows(transaction, cluster, /*lock=*/false));
   const auto is_recent = [&](const KeyMember& row) {
     return std::abs(now_ms - row.last_seen_ms) < kQuietRowsMs;
   };
-  if (std::ranges::none_of(rows.members, is_recent)) return absl::OkStatus();
+  return std::ranges::any_of(rows.members, is_recent);
+}
+
+absl::Status CheckNoRecentWriter(SqlTransaction& transaction, const std::string& cluster,
+                                 int64_t now_ms) {
+  SOTTO_ASSIGN_OR_RETURN(const bool has_writer, HasRecentWriter(transaction, cluster, now_ms));
+  if (!has_writer) return absl::OkStatus();
   return AdvisedError(
       absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
       absl::StrCat(
@@ -312,6 +318,12 @@ absl::Status ClusterIdentity::Save() {
   return absl::OkStatus();
 }
 
+absl::StatusOr<ClusterKeyRef> ClusterIdentity::DrawReplacement() const {
+  // Members can hold prepared keys above this host's generation.
+  return DrawClusterKey(cluster_,
+                        evidence_.generation == 0 ? 1 : evidence_.generation + kStoredKeysMax);
+}
+
 absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const KeyPolicy& policy,
                                                       const std::string& actor) {
   SOTTO_ASSIGN_OR_RETURN(const bool has_other_program, HasForeignTables(database));
@@ -328,10 +340,8 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
     SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadKeysOnly(transaction, cluster_));
     // The other cluster never started, so a key in Systems is the operator's.
     if (rows.keys.empty() && evidence_.generation == 0) return WriteRow(transaction, {}, 0);
-    // Members can hold prepared keys above this host's generation.
-    const uint64_t generation =
-        evidence_.generation == 0 ? 1 : evidence_.generation + kStoredKeysMax;
-    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(cluster_, generation));
+    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawReplacement());
+    const uint64_t generation = key->generation();
     const KeyEvent event{clock_(),   actor,
                          "replace",  "the rows of another cluster were deleted",
                          generation, key->id()};
@@ -342,6 +352,51 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
   };
   SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kWrite, replace));
   return row;
+}
+
+// A company's CA can stay. Without member rows, no node has run since the last take-over.
+absl::Status ClusterIdentity::CheckCaReplaced(SqlTransaction& transaction) const {
+  SOTTO_ASSIGN_OR_RETURN(const std::string note, ReadNoteRow(transaction, cluster_, kIdentityNote));
+  SOTTO_ASSIGN_OR_RETURN(const std::string member, FindOtherMember(transaction, cluster_, ""));
+  stored_identity::Row row;
+  if (member.empty() || !row.ParseFromString(note)) return absl::OkStatus();
+  const auto was_used = [&](const CertificateRef& ca) {
+    return !IsOutside(*ca) && CountListedCas(row, {ShortDigest(ca->PublicKeyDer())}) > 0;
+  };
+  if (std::ranges::none_of(evidence_.cas, was_used)) return absl::OkStatus();
+  return AdvisedError(
+      absl::StatusCode::kFailedPrecondition, codes::kKeyExposed,
+      absl::StrCat("this host still trusts a CA that the members in ", transaction.where(),
+                   " have used, so a stolen certificate would stay valid. Nothing was changed. Put "
+                   "only a new CA into sync.tls.ca, and run the command with an empty state "
+                   "directory"));
+}
+
+absl::StatusOr<std::string> ClusterIdentity::TakeOverCompromised(Database& database,
+                                                                 const KeyPolicy& policy,
+                                                                 const std::string& actor) {
+  // The thief could write the identity, so Examine's verdict must not keep the stolen key.
+  const auto replace = [&](SqlTransaction& transaction) -> absl::StatusOr<std::string> {
+    const std::lock_guard lock(mutex_);
+    SOTTO_RETURN_IF_ERROR(CheckCaReplaced(transaction));
+    SOTTO_ASSIGN_OR_RETURN(const bool has_writer, HasRecentWriter(transaction, cluster_, clock_()));
+    if (has_writer) {
+      return AdvisedError(
+          absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
+          absl::StrCat("a node with the old CA may still use ", transaction.where(),
+                       ", because a member wrote its row in the last 3 minutes. Nothing was "
+                       "changed. Stop all nodes, end their access to the database, and try again "
+                       "in 3 minutes"));
+    }
+    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawReplacement());
+    const KeyEvent event{clock_(),          actor,    "replace", "take-over after a compromise",
+                         key->generation(), key->id()};
+    SOTTO_ASSIGN_OR_RETURN(std::string row, ReplaceCompromisedRows(transaction, *key, policy,
+                                                                   evidence_.has_own_row, event));
+    SOTTO_RETURN_IF_ERROR(WriteRow(transaction, {}, key->generation()));
+    return row;
+  };
+  return TransactForValue(database, SqlMode::kWrite, replace);
 }
 
 absl::StatusOr<FirstKeyPlan> ClusterIdentity::PrepareNewCluster(Database& database,

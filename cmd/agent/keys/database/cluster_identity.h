@@ -58,6 +58,11 @@ class ClusterIdentity {
   // row, or an empty string if no key was replaced. `database` must have no owner check.
   absl::StatusOr<std::string> TakeOver(Database& database, const KeyPolicy& policy,
                                        const std::string& actor);
+  // Replaces this cluster's key, members and identity after a compromise, whoever the rows seem to
+  // belong to. Returns the key's Systems row. `database` must have no owner check.
+  // STORE_OTHER_CLUSTER: a node may still run. KEY_EXPOSED: the CA has not been replaced.
+  absl::StatusOr<std::string> TakeOverCompromised(Database& database, const KeyPolicy& policy,
+                                                  const std::string& actor);
   // For `sotto init`: deletes the rows of a former cluster with this name, and returns how the new
   // one gets its key. `database` must have no owner check.
   absl::StatusOr<FirstKeyPlan> PrepareNewCluster(Database& database, const KeyPolicy& policy,
@@ -75,6 +80,8 @@ class ClusterIdentity {
   absl::StatusOr<Finding> Examine(SqlTransaction& transaction);
   absl::Status JudgeKeys(SqlTransaction& transaction, const KeyRows& rows, Finding* found) const;
   absl::Status CheckSharedRow(SqlTransaction& transaction, const KeyRows& rows) const;
+  absl::Status CheckCaReplaced(SqlTransaction& transaction) const;
+  absl::StatusOr<ClusterKeyRef> DrawReplacement() const;
   absl::Status WriteIfAllowed(SqlTransaction& transaction, bool is_forced);
   absl::Status WriteRow(SqlTransaction& transaction, Finding found, uint64_t generation) const;
 

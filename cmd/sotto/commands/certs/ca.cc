@@ -18,6 +18,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/keys/keys_left.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
@@ -341,7 +342,9 @@ absl::StatusOr<int> RunRotate(Context& context, const CaFlags& flags) {
     file = ExportRecovery(context, client, flags.recovery);
     if (!file.ok()) return WithLine(file.status(), "state", "the CA was replaced");
   }
-  return PrintFinished(context, envelope, flags, *file);
+  const int exit = PrintFinished(context, envelope, flags, *file);
+  if (flags.compromised) WarnOfLeftKey(context, client);
+  return exit;
 }
 
 }  // namespace

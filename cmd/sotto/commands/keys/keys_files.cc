@@ -33,6 +33,7 @@
 #include "store/sql/store_url.h"
 #include "store/tables/first_key.h"
 #include "store/tables/key_table.h"
+#include "store/tables/left_key.h"
 
 namespace sotto::cli {
 namespace {
@@ -172,7 +173,19 @@ absl::StatusOr<StoredKey> ReplaceKey(Context& context, const KeysFilesFlags& fla
   const std::optional<KekId> kek = target.policy.keks == nullptr
                                        ? std::nullopt
                                        : std::optional(target.policy.keks->active()->id());
-  return StoredKey{key, store.rows.row, !replaced.resumed, kek};
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, store.table->ReadWith({}));
+  if (rows.row != kClusterKeyRow) {
+    const auto find = [&](SqlTransaction& sql) {
+      return FindLeftKey(sql, target.cluster, rows, target.policy);
+    };
+    const auto left = TransactForValue(*store.database, SqlMode::kRead, find);
+    if (left.ok() && left->found && left->found->id != key->id()) {
+      context.Note("The row " + std::string(kClusterKeyRow) +
+                   " still holds an earlier key of this cluster. If that key has leaked, " +
+                   ReplaceRowAdvice() + ".");
+    }
+  }
+  return StoredKey{key, rows.row, !replaced.resumed, kek};
 }
 
 // Before a key is given up that living members use: they would not understand this host any more.

@@ -10,6 +10,7 @@
 #include "absl/strings/str_replace.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
+#include "cmd/sotto/commands/keys/keys_left.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -132,7 +133,9 @@ absl::StatusOr<int> ListKeys(Context& context, bool removed) {
                    (others == 1 ? " uses a separate database" : " use separate databases") +
                    ", and may have other old keys."};
   }
-  return PrintList(context, envelope.json, view);
+  const int exit = PrintList(context, envelope.json, view);
+  if (removed) WarnOfLeftKey(context, client);
+  return exit;
 }
 
 // The actor without a node's internal role: "leader (gw-1)" becomes "gw-1". The daemon reads the
@@ -225,6 +228,7 @@ absl::StatusOr<int> RunVerify(Context& context, bool repair) {
              : " If the database was restored from a backup, run `sotto keys verify --repair`."));
   }
   const int exit = PrintList(context, envelope.json, view);
+  WarnOfLeftKey(context, client);
   return exit == kExitOk && faults > 0 ? kExitFailed : exit;
 }
 

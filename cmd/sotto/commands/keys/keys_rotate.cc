@@ -10,6 +10,7 @@
 
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
+#include "cmd/sotto/commands/keys/keys_left.h"
 #include "cmd/sotto/commands/keys/real_pause.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
@@ -164,6 +165,8 @@ int DryRun(Context& context, ApiKeyCalls& calls, const RotationOrder& order) {
          order.now ? DestroyText(*status, order, lacking) : RetireText(*status, grace));
     const std::string warning = RotationWarning(*status, order);
     if (!warning.empty()) PrintWrapped(context, "Warning: ", warning);
+    if (const std::string left_key = LeftKeyWarning(*status); !left_key.empty())
+      PrintWrapped(context, "Warning: ", left_key);
     if (!obstacle.empty()) {
       PrintWrapped(context, "",
                    "Currently blocked by: " + obstacle + ". See `sotto explain " + obstacle + "`.");
@@ -177,13 +180,20 @@ RotationRecord Watch(Context& context, KeyCalls& calls, const RotationOrder& ord
   return Rotation(&calls, &pause, view.get(), order).Run();
 }
 
-int Finish(Context& context, const RotationRecord& record, const RotationOrder& order) {
+int Finish(Context& context, const ApiClient& client, const RotationRecord& record,
+           const RotationOrder& order) {
   if (record.end != RotationEnd::kDone) return context.Fail(RotationComplaint(record, order));
   if (!record.own_retention.empty()) NoteWrapped(context, OwnRetentionText(record.own_retention));
-  return PrintOne(context, LocalEnvelope("sotto.key_rotation/1", RotationJson(record)),
-                  [&](std::ostream& /*out*/) {
-                    if (!context.flags().quiet) PrintWrapped(context, "", DoneText(record));
-                  });
+  std::vector<std::string> warnings;
+  if (order.now || order.after_eviction) warnings = OldDatabaseWarnings(client, record);
+  if (!record.left_key.empty()) warnings.push_back(record.left_key);
+  json::object data = RotationJson(record);
+  if (!warnings.empty()) data["keys_left"] = ArrayFrom(warnings);
+  return PrintOne(context, LocalEnvelope("sotto.key_rotation/1", data), [&](std::ostream& /*out*/) {
+    if (context.flags().quiet) return;
+    PrintWrapped(context, "", DoneText(record));
+    for (const std::string& warning : warnings) PrintWrapped(context, "Warning: ", warning);
+  });
 }
 
 absl::StatusOr<int> RunRotate(Context& context, const KeysRotateFlags& flags) {
@@ -204,10 +214,10 @@ absl::StatusOr<int> RunRotate(Context& context, const KeysRotateFlags& flags) {
   order.retire_after_s = flags.now ? std::optional<int64_t>(0) : retire_after;
   order.now = flags.now;
   order.lock_out = flags.lock_out;
-  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
-  ApiKeyCalls calls(std::move(client), context.TimeoutOr(0));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  ApiKeyCalls calls(client, context.TimeoutOr(0));
   if (flags.dry_run) return DryRun(context, calls, order);
-  return Finish(context, Watch(context, calls, order), order);
+  return Finish(context, client, Watch(context, calls, order), order);
 }
 
 }  // namespace
@@ -215,9 +225,9 @@ absl::StatusOr<int> RunRotate(Context& context, const KeysRotateFlags& flags) {
 int RotateToNewKey(Context& context) {
   // Each member that learns of the eviction late can cause one more round.
   constexpr int kRoundsMax = 5;
-  auto client = context.Client();
+  const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  ApiKeyCalls calls(*std::move(client), context.TimeoutOr(0));
+  ApiKeyCalls calls(*client, context.TimeoutOr(0));
   RotationOrder order;
   order.timeout_s = context.TimeoutOr(kTimeoutS);
   order.after_eviction = true;
@@ -227,10 +237,11 @@ int RotateToNewKey(Context& context) {
     const bool is_old_key = record.resumed && !record.automatic && round == 1;
     const bool is_exposed =
         is_old_key || record.progress.completion.stage == KeyChangeStage::kExposed;
-    if (record.end != RotationEnd::kDone || !is_exposed) return Finish(context, record, order);
+    if (record.end != RotationEnd::kDone || !is_exposed)
+      return Finish(context, *client, record, order);
     if (round < kRoundsMax) continue;
     record.end = RotationEnd::kStalled;
-    return Finish(context, record, order);
+    return Finish(context, *client, record, order);
   }
 }
 

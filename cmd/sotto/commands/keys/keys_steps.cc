@@ -10,6 +10,7 @@
 #include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
+#include "cmd/sotto/commands/keys/keys_left.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/render.h"
@@ -214,7 +215,9 @@ absl::StatusOr<int> RunRemove(Context& context, const KeysStepsFlags& flags) {
   if (!envelope.ok()) {
     return RemoveRefused(context, client, flags, generation, envelope.status());
   }
-  return PrintKeyStep(context, client, *envelope, "is REMOVED and cannot be used again");
+  const int exit = PrintKeyStep(context, client, *envelope, "is REMOVED and cannot be used again");
+  WarnOfLeftKey(context, client);
+  return exit;
 }
 
 }  // namespace

@@ -24,6 +24,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/open_store.h"
 #include "store/schema_script.h"
+#include "store/tables/left_key.h"
 #include "store/tables/store_copy.h"
 
 namespace sotto::cli {
@@ -68,6 +69,7 @@ const char* WordsOf(int step) {
 struct Copied {
   std::string from, to;  // for people
   StoreCopyReport report;
+  std::string source_row;  // of Systems
 };
 
 absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
@@ -91,7 +93,11 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
     progress.Update(std::to_string(step) + "/5 " + WordsOf(step), {{"step", step}, {"steps", 5}});
   };
   SOTTO_ASSIGN_OR_RETURN(StoreCopyReport report, CopyStore(*source, *target, params));
-  return Copied{source->display_url(), target->display_url(), std::move(report)};
+  const auto read = [&](SqlTransaction& sql) { return ReadKeysOnly(sql, cluster); };
+  const absl::StatusOr<KeyRows> left = TransactForValue(*source, SqlMode::kRead, read);
+  std::string source_row = left.ok() ? left->row : report.row;
+  return Copied{source->display_url(), target->display_url(), std::move(report),
+                std::move(source_row)};
 }
 
 absl::StatusOr<int> RunCopy(Context& context, const StoreCommandFlags& flags) {
@@ -141,6 +147,11 @@ absl::StatusOr<int> RunCopy(Context& context, const StoreCommandFlags& flags) {
   context.Note("Next, on one node at a time: set store.url = " + QuoteToml(to) +
                " (and store.password_file if the database needs a password), restart sottod, and "
                "run `sotto wait --healthy`.");
+  context.Note("The old database keeps the keys, in ClusterKeys and in the Systems row " +
+               copied.source_row +
+               ". No later rotation or eviction removes them. If the key leaks and a program reads "
+               "it there, " +
+               ReplaceRowAdvice(copied.source_row) + ".");
   return exit;
 }
 

@@ -14,17 +14,48 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
 #include "store/open_store.h"
+#include "store/tables/left_key.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto::cli {
 namespace {
 
 namespace json = boost::json;
 
-absl::StatusOr<int> RunTakeOver(Context& context, const StoreFlags& flags) {
+struct TakeOverFlags {
+  StoreFlags store = {.accepts_other_cluster = true};
+  bool is_compromised = false;
+};
+
+std::string TakeOverEffect(const StoreTarget& target, bool is_compromised) {
+  if (is_compromised) {
+    return "This deletes the keys, members and locks of " + target.cluster + " in " + target.shown +
+           ", and stores a new key. The key history stays.";
+  }
+  return "This deletes the keys, members and history of any other cluster named " + target.cluster +
+         " in " + target.shown + ". That cluster must not use this database.";
+}
+
+// For a cluster that now has its own row: what the shared row still holds. Empty if it is missing.
+absl::StatusOr<std::string> SharedRowText(SqlTransaction& transaction, const StoreTarget& target) {
+  SOTTO_ASSIGN_OR_RETURN(std::string value, ReadSharedRow(transaction));
+  if (value.empty()) return std::string();
+  WipeText(&value);
+  SOTTO_ASSIGN_OR_RETURN(const LeftKeySearch left,
+                         FindLeftKey(transaction, target.cluster, KeyRows(), target.policy));
+  const std::string text = "The row " + std::string(kClusterKeyRow) +
+                           " keeps its key, because another program or cluster may read it. ";
+  if (!left.found) return text + "If that key was stolen, " + ReplaceRowAdvice() + ".";
+  return text + "That key is stolen. To replace it, " + ReplaceRowAdvice() +
+         ". If another cluster uses the row, run `sotto keys rotate --now` there instead.";
+}
+
+absl::StatusOr<int> RunTakeOver(Context& context, const TakeOverFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const auto config, LoadSettings(context));
   SOTTO_ASSIGN_OR_RETURN(auto target,
-                         UnlimitedStoreTargetOf(context, flags, "change the cluster key"));
+                         UnlimitedStoreTargetOf(context, flags.store, "change the cluster key"));
   target.options.create = false;
   SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
   IdentityEvidence evidence = ReadIdentityEvidence(config);
@@ -34,39 +65,59 @@ absl::StatusOr<int> RunTakeOver(Context& context, const StoreFlags& flags) {
       SqlMode::kRead, [&](SqlTransaction& transaction) { return identity.Check(transaction); });
   const bool is_foreign = ErrorCode(verdict) == codes::kStoreOtherCluster;
   if (!is_foreign && !verdict.ok()) return verdict;
+  const bool changes = is_foreign || flags.is_compromised;
+  json::object data{{"cluster", target.cluster}, {"store", target.shown}, {"changed", changes}};
   std::string text = target.shown + " already belongs to this cluster. Nothing was changed.";
-  if (is_foreign) {
-    const std::string effect =
-        "This deletes the keys, members and history of any other cluster named " + target.cluster +
-        " in " + target.shown + ". That cluster must not use this database.";
+  std::string row, left;
+  if (changes) {
+    const std::string effect = TakeOverEffect(target, flags.is_compromised);
     if (!context.Confirm(effect + " Continue?"))
       return context.Fail(context.NotConfirmed().Add("why", effect));
-    SOTTO_ASSIGN_OR_RETURN(const auto row,
-                           identity.TakeOver(*database, target.policy, LocalActor()));
+    SOTTO_ASSIGN_OR_RETURN(
+        row, flags.is_compromised
+                 ? identity.TakeOverCompromised(*database, target.policy, LocalActor())
+                 : identity.TakeOver(*database, target.policy, LocalActor()));
     text = target.shown + " now belongs to this cluster.";
-    if (!row.empty()) text += " The row " + row + " has a new key.";
   }
-  const json::value envelope = LocalEnvelope(
-      "sotto.store_take_over/1",
-      {{"cluster", target.cluster}, {"store", target.shown}, {"changed", is_foreign}});
-  return PrintDone(context, envelope, text);
+  if (!row.empty()) {
+    text += " The row " + row + " has a new key.";
+    data["row"] = row;
+  }
+  if (row == kClusterKeyRow && flags.is_compromised)
+    text += " Restart any other program that reads it.";
+  if (!row.empty() && row != kClusterKeyRow) {
+    const auto read = [&](SqlTransaction& transaction) {
+      return SharedRowText(transaction, target);
+    };
+    // The take-over has succeeded, so a failed read does not fail the command.
+    left = TransactForValue(*database, SqlMode::kRead, read)
+               .value_or("The row " + std::string(kClusterKeyRow) + " was not changed.");
+  }
+  if (!left.empty()) data["left_row"] = std::string(kClusterKeyRow);
+  const int exit = PrintDone(context, LocalEnvelope("sotto.store_take_over/1", data), text);
+  if (!left.empty()) context.Note(left);
+  return exit;
 }
 
 }  // namespace
 
 void AddStoreTakeOver(Verb& store) {
-  const auto target = std::make_shared<StoreFlags>();
-  target->accepts_other_cluster = true;
+  const auto flags = std::make_shared<TakeOverFlags>();
   store.Sub("take-over", "Replace another cluster's rows in this host's database")
       .Details(
           "Run this on one host after you load another cluster's dump, for example into a staging "
           "database. It deletes that cluster's rows and stores a new key. The nodes can be running "
-          "or stopped.")
-      .Text("--kek", &target->kek, "SOURCE",
+          "or stopped. With --compromised, the rows are this cluster's own. Stop all nodes and "
+          "replace the CA first.")
+      .Switch("--compromised", &flags->is_compromised,
+              "Use after a compromise: replace the key in the row that this cluster used, and keep "
+              "the key history")
+      .Text("--kek", &flags->store.kek, "SOURCE",
             "Source of the key-encryption key that encrypts the new key (default: encryption.kek "
             "in the configuration)")
       .Example("sotto store take-over", "Use a copy of another cluster's database")
-      .RunWith(RunTakeOver, target);
+      .Example("sotto store take-over --compromised", "Replace a stolen key after a CA change")
+      .RunWith(RunTakeOver, flags);
 }
 
 }  // namespace sotto::cli
