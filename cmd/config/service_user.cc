@@ -7,28 +7,11 @@
 #include <algorithm>
 #include <optional>
 
+#include "cmd/config/user_groups.h"
 #include "gossip/base/check.h"
 #include "store/files/file_info.h"
 
 namespace sotto {
-namespace {
-
-constexpr size_t kGroupsMax = 1024;
-
-// Returns the groups of the directory's owner, with the primary group first.
-std::vector<gid_t> GroupsOf(const struct stat& folder) {
-  const std::optional<UserAccount> account = FindAccount(folder.st_uid);
-  if (!account.has_value()) return {folder.st_gid};
-  std::vector<gid_t> groups(kGroupsMax);
-  int count = static_cast<int>(groups.size());
-  if (getgrouplist(account->name.c_str(), account->group, groups.data(), &count) < 0) count = 0;
-  groups.resize(static_cast<size_t>(count));
-  std::erase(groups, account->group);
-  groups.insert(groups.begin(), account->group);
-  return groups;
-}
-
-}  // namespace
 
 std::string UserName(uid_t user) {
   const std::optional<UserAccount> account = FindAccount(user);
@@ -50,7 +33,8 @@ ServiceUser::ServiceUser(const std::string& state_dir) {
   root_groups_.resize(static_cast<size_t>(std::max(getgroups(0, nullptr), 0)));
   const int count = getgroups(static_cast<int>(root_groups_.size()), root_groups_.data());
   root_groups_.resize(static_cast<size_t>(std::max(count, 0)));
-  const std::vector<gid_t> groups = GroupsOf(folder);
+  std::vector<gid_t> groups = GroupsOfUser(folder.st_uid);
+  if (groups.empty()) groups = {folder.st_gid};
   if (setgroups(groups.size(), groups.data()) != 0) return;
   // The saved user ID stays root, so that BecomeRoot() can switch back.
   is_active_ = setresgid(groups[0], groups[0], root_group_) == 0 &&

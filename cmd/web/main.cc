@@ -42,7 +42,8 @@ constexpr char kHelpFooter[] = R"(Examples:
   sotto-web --config web.toml    Use another configuration file
 
 sotto-web serves a read-only web UI for a sotto cluster. It gets its data from the local
-sottod and has no access to the cluster key.
+sottod and has no access to the cluster key. Without users or tokens, it serves only the
+local users who may read the node's socket: root and the group sotto-view.
 
 Signals:
   SIGHUP            Reload the configuration, except bind and nodes
@@ -81,6 +82,12 @@ std::string PlainHttpWarning(const WebSettings& settings, const Endpoint& bind) 
       "the network unencrypted. Set certificate and key in web.toml, or behind_proxy if a proxy "
       "terminates TLS.\n",
       LogLevel::kWarn);
+}
+
+const char* Audience(const WebSettings& settings) {
+  if (settings.has_accounts()) return "";
+  return settings.open ? " without authentication (open to all local users)"
+                       : " for the local users who may read the node's socket";
 }
 
 // Reloads the configuration. A reload without a signal logs only what is new.
@@ -147,9 +154,7 @@ int Run(const std::string& path) {
     return ExitCodeOf(server.status());
   }
   std::cerr << WithJournalPriority(
-      absl::StrCat("sotto-web is listening on ", (*server)->address(),
-                   settings->is_open() ? " without authentication (open to all local users)" : "",
-                   "\n"),
+      absl::StrCat("sotto-web is listening on ", (*server)->address(), Audience(*settings), "\n"),
       LogLevel::kInfo);
   std::cerr << PlainHttpWarning(*settings, settings->bind);
   NotifyServiceManager("READY=1");

@@ -13,10 +13,12 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "cmd/web/accounts.h"
 #include "cmd/web/feed/feed_reader.h"
 #include "cmd/web/page_files.h"
+#include "cmd/web/peer_user.h"
 #include "cmd/web/web_handler_internal.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/endpoint_text.h"
@@ -64,6 +66,17 @@ HttpResponse GoTo(const std::string& path) {
   return reply;
 }
 
+HttpResponse DenialPage(const AccessDenial& denial) {
+  const auto escape = [](const std::string& text) {
+    return absl::StrReplaceAll(text, {{"&", "&amp;"}, {"<", "&lt;"}});
+  };
+  HttpResponse reply = Page(*FindPageFile("/denied.html"), 403);
+  reply.body = absl::StrReplaceAll(reply.body, {{"<!-- REASON -->", escape(denial.reason)},
+                                                {"<!-- ADVICE -->", escape(denial.advice)},
+                                                {"<!-- COMMAND -->", escape(denial.command)}});
+  return reply;
+}
+
 HttpResponse TooManyLogins() {
   HttpResponse reply = Say(429, "Too many login attempts. Retry in 10 seconds.");
   reply.headers.emplace_back("Retry-After", "10");
@@ -93,7 +106,7 @@ Logouts LoadLogouts(const WebSettings& settings) {
   Logouts logouts;
   if (settings.logout_file.empty()) return logouts;
   const absl::Status status = logouts.Load(settings.logout_file, UnixSeconds());
-  if (!status.ok() && !settings.is_open())
+  if (!status.ok() && settings.has_accounts())
     Warn("sessions that were logged out before this start are valid again", status);
   return logouts;
 }
@@ -142,14 +155,15 @@ class FeedStream final : public HttpStream {
 
 }  // namespace
 
-WebHandler::WebHandler(WebSettings settings, SecretBytes cookie_secret, std::string once,
-                       const NodeFeed* feed, std::shared_ptr<HttpLoop> loop)
+WebHandler::WebHandler(WebSettings settings, SecretBytes cookie_secret, LoginLinks links,
+                       const NodeFeed* feed, SocketReaders* readers, std::shared_ptr<HttpLoop> loop)
     : settings_(std::move(settings)),
-      once_(std::move(once)),
-      has_link_(!once_.empty()),
+      links_(std::move(links)),
+      has_link_(!links_.printed.empty()),
       // Cookies ignore ports. The suffix keeps two servers on one host from sharing a cookie.
       cookie_name_(absl::StrCat("sotto_", settings_.bind.port)),
       feed_(feed),
+      readers_(readers),
       loop_(std::move(loop)),
       hosts_({}),
       sessions_(std::move(cookie_secret), settings_.session, LoadLogouts(settings_)) {}
@@ -171,8 +185,8 @@ void WebHandler::Configure(WebSettings settings, SecretBytes cookie_secret) {
 
 void WebHandler::Handle(HttpRequest request, Call call) {
   const std::string path = request.target.substr(0, request.target.find('?'));
-  // Without authentication, another site could read the data through DNS rebinding.
-  if (IsOpen() && !hosts_.Allows(request.host)) {
+  // Without a login, another site could read the data through DNS rebinding.
+  if (!HasLogin() && !hosts_.Allows(request.host)) {
     return call->Answer(Say(
         403, "Without authentication, the web UI must be opened as localhost or by IP address."));
   }
@@ -195,12 +209,11 @@ void WebHandler::Handle(HttpRequest request, Call call) {
     const size_t mark = request.target.find("?once=");
     return OpenOnce(mark == std::string::npos ? "" : request.target.substr(mark + 6), call);
   }
-  const bool is_public = path == "/login" || path == "/style.css" || path == "/logo.svg";
-  const std::optional<std::string> user = UserOf(request);
-  if (!user && !is_public) {
-    if (path == "/") return call->Answer(GoTo("login"));
-    return call->Answer(Say(401, "Authentication required. Log in, or send a bearer token."));
-  }
+  const bool is_public =
+      (path == "/login" && HasLogin()) || path == "/style.css" || path == "/logo.svg";
+  const Peer peer = PeerOf(call);
+  const std::optional<std::string> user = UserOf(request, peer);
+  if (!user && !is_public) return call->Answer(Unauthorized(path, peer));
   if (path.starts_with("/api/")) return ServeApi(request, *user, call);
   const PageFile* const file = FindPageFile(path == "/" ? "/index.html" : path);
   return call->Answer(file == nullptr ? Say(404, "Page not found.") : Page(*file));
@@ -220,7 +233,7 @@ void WebHandler::ServeApi(const HttpRequest& request, const std::string& user, c
   if (path == "/api/timeline") return call->Answer(JsonReply(feed_->events().TimelineJson(member)));
   if (path == "/api/session") {
     boost::json::object session{{"user", nullptr}};
-    if (!IsOpen() && !has_link_) session["user"] = user;
+    if (settings_.has_accounts()) session["user"] = user;
     return call->Answer(JsonReply(boost::json::serialize(session)));
   }
   if (path != "/api/events") return call->Answer(Say(404, "Page not found."));
@@ -241,7 +254,8 @@ void WebHandler::ServeStream(const HttpRequest& request, const std::string& quer
   std::set<std::string> parts = absl::StrSplit(FormValue(query, "parts"), ',', absl::SkipEmpty());
   FeedReader reader(feed_, std::move(parts), FormValue(query, "background") == "1");
   call->Stream(std::make_shared<FeedStream>(
-      std::move(reader), [this, request] { return UserOf(request).has_value(); }));
+      std::move(reader),
+      [this, request, peer = PeerOf(call)] { return UserOf(request, peer).has_value(); }));
 }
 
 void WebHandler::ServeMember(const std::string& name, const Call& call) {
@@ -280,8 +294,29 @@ std::string WebHandler::CookieOf(const HttpRequest& request) const {
   return {};
 }
 
-std::optional<std::string> WebHandler::UserOf(const HttpRequest& request) const {
-  if (IsOpen()) return "anybody";
+WebHandler::Peer WebHandler::PeerOf(const Call& call) const {
+  if (settings_.has_accounts()) return absl::NotFoundError("the web UI has accounts");
+  return PeerUser(call->socket());
+}
+
+HttpResponse WebHandler::Unauthorized(const std::string& path, const Peer& peer) const {
+  if (HasLogin()) {
+    if (path == "/") return GoTo("login");
+    return Say(401, "Authentication required. Log in, or send a bearer token.");
+  }
+  const std::optional<AccessDenial> denial = readers_->Check(peer);
+  if (!denial) return Say(503, "The permissions have just changed. Retry.");
+  if (path == "/" || path == "/login") return DenialPage(*denial);
+  return Say(403, absl::StrCat(denial->reason, " ", denial->advice, " ", denial->command));
+}
+
+std::optional<std::string> WebHandler::UserOf(const HttpRequest& request, const Peer& peer) const {
+  if (!HasLogin()) {
+    if (!settings_.open && readers_->Check(peer).has_value()) return std::nullopt;
+    return "a local user";
+  }
+  // A browser sends the cookie to every port of this host, including those of other local users.
+  if (link_user_ && (!peer.ok() || *peer != *link_user_)) return std::nullopt;
   if (absl::StartsWithIgnoreCase(request.authorization, "Bearer ")) {
     std::string token = request.authorization.substr(request.authorization.find(' '));
     absl::StripAsciiWhitespace(&token);
@@ -323,12 +358,24 @@ void WebHandler::Welcome(const std::string& user, const Call& call) {
 }
 
 void WebHandler::OpenOnce(std::string_view word, const Call& call) {
-  if (once_.empty() || !CheckToken(word, HashToken(once_))) {
+  const auto matches = [word](const std::string& token) {
+    return !token.empty() && CheckToken(word, HashToken(token));
+  };
+  const bool is_for_browser = matches(links_.for_browser);
+  if (!is_for_browser && !matches(links_.printed)) {
     return call->Answer(Say(
         403,
         "This link is invalid or has already been used. Run `sotto dashboard` to get a new one."));
   }
-  once_.clear();
+  const Peer peer = PeerOf(call);
+  const bool is_browser_user = peer.ok() && *peer == links_.browser_user;
+  if (is_for_browser && !is_browser_user && readers_->Check(peer).has_value()) {
+    return call->Answer(Say(403,
+                            "This link works only for the user who ran `sotto dashboard`. Open the "
+                            "link that the command printed."));
+  }
+  links_ = {};
+  if (peer.ok()) link_user_ = *peer;
   Welcome(kLinkUser, call);
 }
 
@@ -375,7 +422,7 @@ void WebHandler::LogOut(const HttpRequest& request, const Call& call) {
   const std::string cookie = CookieOf(request);
   HttpRequest by_cookie;
   by_cookie.cookie = request.cookie;
-  if (IsOpen() || !UserOf(by_cookie)) return call->Answer(reply);
+  if (!HasLogin() || !UserOf(by_cookie, PeerOf(call))) return call->Answer(reply);
   sessions_.End(cookie, UnixSeconds());
   if (settings_.logout_file.empty()) return call->Answer(reply);
   boost::asio::post(

@@ -1,6 +1,7 @@
 // Serves the web UI's files, the login, and live updates of the nodes' state.
 //
-// It is read-only. Unauthenticated clients get only the login page and its assets.
+// It is read-only. Unauthenticated clients get only the login page and its assets. Without accounts
+// or links, the local user who has connected decides on access (socket_readers.h).
 // Threads: the HTTP server's; passwords and member details each have a worker thread.
 #ifndef SOTTO_CMD_WEB_WEB_HANDLER_INTERNAL_H_
 #define SOTTO_CMD_WEB_WEB_HANDLER_INTERNAL_H_
@@ -22,16 +23,23 @@
 #include "cmd/web/feed/node_feed.h"
 #include "cmd/web/login_limit.h"
 #include "cmd/web/sessions.h"
+#include "cmd/web/socket_readers.h"
 #include "cmd/web/web_settings.h"
 
 namespace sotto {
 
+// The tokens for /open?once=TOKEN, or empty for none. One login uses up both.
+struct LoginLinks {
+  std::string printed;
+  std::string for_browser;  // see WebServer::browser_link()
+  uid_t browser_user = 0;
+};
+
 class WebHandler final : public HttpHandler {
  public:
-  // `once` is a single-use login token for /open?once=TOKEN, or empty for none.
-  // `feed` and `loop` must outlive the handler's last call.
-  WebHandler(WebSettings settings, SecretBytes cookie_secret, std::string once,
-             const NodeFeed* feed, std::shared_ptr<HttpLoop> loop);
+  // `feed`, `readers` and `loop` must outlive the handler's last call.
+  WebHandler(WebSettings settings, SecretBytes cookie_secret, LoginLinks links,
+             const NodeFeed* feed, SocketReaders* readers, std::shared_ptr<HttpLoop> loop);
   ~WebHandler() override;
 
   void Handle(HttpRequest request, std::shared_ptr<HttpCall> call) override;
@@ -42,14 +50,18 @@ class WebHandler final : public HttpHandler {
 
  private:
   using Call = std::shared_ptr<HttpCall>;
+  using Peer = absl::StatusOr<uid_t>;  // the local user who has connected
   struct Login {
     std::string user, password, client;
     Call call;
   };
 
-  bool IsOpen() const { return settings_.is_open() && !has_link_; }
-  // Authenticates the request by cookie or token. Returns nullopt if that fails.
-  std::optional<std::string> UserOf(const HttpRequest& request) const;
+  bool HasLogin() const { return settings_.has_accounts() || has_link_; }
+  // Fails if there are accounts, which make the local user irrelevant.
+  Peer PeerOf(const Call& call) const;
+  // Authenticates the request by cookie, token or local user. Returns nullopt if that fails.
+  std::optional<std::string> UserOf(const HttpRequest& request, const Peer& peer) const;
+  HttpResponse Unauthorized(const std::string& path, const Peer& peer) const;
   // The value that this user's sessions are bound to, or nullopt for an unknown user.
   std::optional<std::string> ProofOf(std::string_view user) const;
   void ServeApi(const HttpRequest& request, const std::string& user, const Call& call);
@@ -67,10 +79,12 @@ class WebHandler final : public HttpHandler {
   std::string AddressOf(const HttpRequest& request, const Call& call) const;
 
   WebSettings settings_;
-  std::string once_;
+  LoginLinks links_;
   const bool has_link_;
+  std::optional<uid_t> link_user_;  // the local user who opened the link, if known
   const std::string cookie_name_;
   const NodeFeed* const feed_;
+  SocketReaders* const readers_;
   const std::shared_ptr<HttpLoop> loop_;
   const HostNames hosts_;
   Sessions sessions_;

@@ -12,6 +12,7 @@
 #include "cmd/web/accounts.h"
 #include "cmd/web/feed/node_feed.h"
 #include "cmd/web/sessions.h"
+#include "cmd/web/socket_readers.h"
 #include "cmd/web/web_handler_internal.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
@@ -34,10 +35,14 @@ absl::StatusOr<Tls> TlsOf(const WebSettings& settings) {
 
 // Without users and tokens, no session has to outlive the process.
 absl::StatusOr<SecretBytes> CookieSecretOf(const WebSettings& settings) {
-  if (!settings.is_open()) return LoadCookieSecret(settings.cookie_secret);
+  if (settings.has_accounts()) return LoadCookieSecret(settings.cookie_secret);
   SecretBytes secret(32);
   SOTTO_RETURN_IF_ERROR(FillRandom(secret.mutable_view()));
   return secret;
+}
+
+std::string LoginUrl(const std::string& address, const std::string& token) {
+  return token.empty() ? "" : absl::StrCat(address, "/open?once=", token);
 }
 
 absl::Status NeedsRestart(const std::string& change) {
@@ -49,12 +54,18 @@ absl::Status NeedsRestart(const std::string& change) {
 
 class WebServer::Impl {
  public:
-  Impl(WebSettings settings, SecretBytes secret, std::string once, Tls tls, int listener)
+  Impl(WebSettings settings, SecretBytes secret, const LoginLinks& login_links, Tls tls,
+       int listener)
       : runs_with(settings),
-        link_word(once),
+        links(login_links),
         tls_(std::move(tls)),
-        feed_(settings.nodes, [this] { http_.WakeStreams(); }),
-        handler_(std::move(settings), std::move(secret), std::move(once), &feed_, http_.loop()) {
+        readers_(settings.nodes),
+        feed_(settings.nodes,
+              [this] {
+                readers_.NoteSockets();
+                http_.WakeStreams();
+              }),
+        handler_(std::move(settings), std::move(secret), links, &feed_, &readers_, http_.loop()) {
     // Both this callback and the update in Use() run on the server's thread.
     http_.Listen(listener, kLimits, &handler_, [this] { return tls_; });
   }
@@ -75,11 +86,12 @@ class WebServer::Impl {
   }
 
   WebSettings runs_with;
-  const std::string link_word;
+  const LoginLinks links;
 
  private:
   Tls tls_;
   HttpServer http_;
+  SocketReaders readers_;
   NodeFeed feed_;
   WebHandler handler_;
 };
@@ -88,7 +100,7 @@ WebServer::WebServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 WebServer::~WebServer() = default;
 
 absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Open(const WebSettings& settings,
-                                                           const std::string& once) {
+                                                           const LoginLinks& links) {
   SOTTO_ASSIGN_OR_RETURN(Tls tls, TlsOf(settings));
   SOTTO_ASSIGN_OR_RETURN(SecretBytes secret, CookieSecretOf(settings));
   SOTTO_ASSIGN_OR_RETURN(const int listener, OpenHttpListener(settings.bind));
@@ -96,7 +108,7 @@ absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Open(const WebSettings& se
   bound.bind.port = LocalEndpoint(listener).value_or(Endpoint()).port;
   try {
     return std::unique_ptr<WebServer>(new WebServer(std::make_unique<Impl>(
-        std::move(bound), std::move(secret), once, std::move(tls), listener)));
+        std::move(bound), std::move(secret), links, std::move(tls), listener)));
   } catch (const std::runtime_error& error) {  // from std::thread or Asio
     return CodedError(absl::StatusCode::kUnavailable, codes::kProcessStartFailed,
                       absl::StrCat("cannot start the threads of the web UI: ", error.what()));
@@ -104,17 +116,19 @@ absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Open(const WebSettings& se
 }
 
 absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Start(const WebSettings& settings) {
-  return Open(settings, "");
+  return Open(settings, {});
 }
 
 absl::StatusOr<std::unique_ptr<WebServer>> WebServer::StartWithLink(
-    const std::vector<std::string>& nodes) {
+    const std::vector<std::string>& nodes, uid_t browser_user) {
   WebSettings settings;
   SOTTO_ASSIGN_OR_RETURN(settings.bind, ParseHttpBind("127.0.0.1:1"));
   settings.bind.port = 0;  // any free port
   settings.nodes = nodes;
-  SOTTO_ASSIGN_OR_RETURN(const std::string once, DrawPassword(kLinkLetters));
-  return Open(settings, once);
+  LoginLinks links{.browser_user = browser_user};
+  SOTTO_ASSIGN_OR_RETURN(links.printed, DrawPassword(kLinkLetters));
+  SOTTO_ASSIGN_OR_RETURN(links.for_browser, DrawPassword(kLinkLetters));
+  return Open(settings, links);
 }
 
 std::string WebServer::address() const {
@@ -122,8 +136,10 @@ std::string WebServer::address() const {
                       ToString(impl_->runs_with.bind));
 }
 
-std::string WebServer::link() const {
-  return impl_->link_word.empty() ? "" : absl::StrCat(address(), "/open?once=", impl_->link_word);
+std::string WebServer::link() const { return LoginUrl(address(), impl_->links.printed); }
+
+std::string WebServer::browser_link() const {
+  return LoginUrl(address(), impl_->links.for_browser);
 }
 
 absl::StatusOr<std::vector<std::string>> WebServer::Reload(const WebSettings& settings) {
@@ -135,7 +151,7 @@ absl::StatusOr<std::vector<std::string>> WebServer::Reload(const WebSettings& se
   WebSettings exposed = next;
   exposed.behind_proxy = now.behind_proxy || next.behind_proxy;
   SOTTO_RETURN_IF_ERROR(CheckOpen(exposed));
-  if (next.is_open() && !now.is_open()) return NeedsRestart("has no users or tokens");
+  if (!next.has_accounts() && now.has_accounts()) return NeedsRestart("has no users or tokens");
   if (next.certificate.empty() && !now.certificate.empty()) return NeedsRestart("turns TLS off");
   SOTTO_ASSIGN_OR_RETURN(Tls tls, TlsOf(next));
   SOTTO_ASSIGN_OR_RETURN(SecretBytes secret, CookieSecretOf(next));

@@ -4,6 +4,8 @@
 #ifndef SOTTO_CMD_WEB_WEB_SERVER_H_
 #define SOTTO_CMD_WEB_WEB_SERVER_H_
 
+#include <sys/types.h>
+
 #include <memory>
 #include <string>
 #include <vector>
@@ -14,13 +16,15 @@
 
 namespace sotto {
 
+struct LoginLinks;
+
 class WebServer {
  public:
   // Errors: ADDRESS_*, WEB_TLS_INVALID, WEB_SECRET_INVALID, and file errors.
   static absl::StatusOr<std::unique_ptr<WebServer>> Start(const WebSettings& settings);
-  // Listens on a free loopback port. Only the first client to open link() is logged in.
+  // Listens on a free loopback port. Only the first client to open either link is logged in.
   static absl::StatusOr<std::unique_ptr<WebServer>> StartWithLink(
-      const std::vector<std::string>& nodes);
+      const std::vector<std::string>& nodes, uid_t browser_user);
   ~WebServer();
   WebServer(const WebServer&) = delete;
   WebServer& operator=(const WebServer&) = delete;
@@ -29,6 +33,9 @@ class WebServer {
   std::string address() const;
   // The single-use login URL. Empty for a server created by Start().
   std::string link() const;
+  // The URL for a browser's command line, which all local users can see. It works only for
+  // `browser_user` and for the users who may read the nodes' sockets.
+  std::string browser_link() const;
 
   // Applies the settings, all or nothing. Returns the changed settings that need a restart.
   // WEB_NEEDS_RESTART: they would turn off TLS or authentication. Also the codes of Start().
@@ -38,7 +45,7 @@ class WebServer {
   class Impl;
   explicit WebServer(std::unique_ptr<Impl> impl);
   static absl::StatusOr<std::unique_ptr<WebServer>> Open(const WebSettings& settings,
-                                                         const std::string& once);
+                                                         const LoginLinks& links);
   std::unique_ptr<Impl> impl_;
 };
 

@@ -94,10 +94,10 @@ absl::Status Set(WebSettings* out, std::string_view key, const std::string& valu
       return Invalid(where, "session must be between 1m and " + ToText(kSessionMax));
     }
     out->session = std::chrono::seconds(session->millis() / 1'000);
-  } else if (key == "behind_proxy") {
+  } else if (key == "behind_proxy" || key == "open") {
     if (value != "true" && value != "false")
-      return Invalid(where, "behind_proxy must be true or false");
-    out->behind_proxy = value == "true";
+      return Invalid(where, std::string(key) + " must be true or false");
+    (key == "open" ? out->open : out->behind_proxy) = value == "true";
   } else if (key == "nodes") {
     out->nodes = absl::StrSplit(value, ',', absl::SkipEmpty());
     for (std::string& node : out->nodes) node = AbsolutePath(node, base);
@@ -195,7 +195,7 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
     return Invalid(path, "the file does not exist");
   if (!read.ok() && !may_lack) return read;
   for (const char* const key : {"bind", "nodes", "certificate", "key", "cookie_secret",
-                                "logout_file", "session", "behind_proxy"}) {
+                                "logout_file", "session", "behind_proxy", "open"}) {
     const std::string name = "SOTTO_WEB_" + absl::AsciiStrToUpper(key);
     const auto found = env.find(name);
     if (found == env.end()) continue;
@@ -212,7 +212,7 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
 }
 
 absl::Status CheckOpen(const WebSettings& settings) {
-  if (!settings.is_open() || (IsLoopback(settings.bind) && !settings.behind_proxy)) {
+  if (settings.has_accounts() || (IsLoopback(settings.bind) && !settings.behind_proxy)) {
     return absl::OkStatus();
   }
   return CodedError(

@@ -22,19 +22,19 @@ struct WebSettings {
   std::string cookie_secret;  // source of 32 Base64-encoded bytes; a missing file is created
   std::string logout_file;    // empty: logouts are kept in memory only
   std::chrono::seconds session = std::chrono::hours(12);
-  bool behind_proxy = false;                  // a proxy terminates TLS and sets X-Forwarded-For
+  bool behind_proxy = false;  // a proxy terminates TLS and sets X-Forwarded-For
+  bool open = false;  // without accounts, serve all local users, not only the sockets' readers
   std::map<std::string, std::string> users;   // name to bcrypt hash
   std::map<std::string, std::string> tokens;  // name to "sha256:…"
 
-  // Whether authentication is disabled.
-  bool is_open() const { return users.empty() && tokens.empty(); }
+  bool has_accounts() const { return !users.empty() || !tokens.empty(); }
 };
 
 inline constexpr char kDefaultWebConfig[] = "/etc/sotto-web/web.toml";
 
 // Reads the file, then applies the overrides in `env`: SOTTO_WEB_BIND, _NODES, _CERTIFICATE, _KEY,
-// _COOKIE_SECRET, _LOGOUT_FILE, _SESSION, _BEHIND_PROXY. Only the default file may be missing.
-// Relative paths in the file start at its directory.
+// _COOKIE_SECRET, _LOGOUT_FILE, _SESSION, _BEHIND_PROXY, _OPEN. Only the default file may be
+// missing. Relative paths in the file start at its directory.
 // Errors: WEB_CONFIG_INVALID with file and line; WEB_OPEN_TO_ALL (see CheckOpen).
 absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
                                             const std::map<std::string, std::string>& env);

@@ -149,6 +149,7 @@ class Chart(unittest.TestCase):
         issuers = render(issuers={"webUi": {"enabled": True}})["StatefulSet"]
         node, web = issuers["spec"]["template"]["spec"]["containers"]
         self.assertEqual(web["env"][0]["value"], variables(issuers)["SOTTO_ADMIN__VIEW_SOCKET"])
+        self.assertIn({"name": "SOTTO_WEB_OPEN", "value": "true"}, web["env"])
         self.assertEqual(web["securityContext"], node["securityContext"])
         self.assertIn(*web["volumeMounts"], node["volumeMounts"])
 

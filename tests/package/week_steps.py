@@ -161,6 +161,10 @@ def web_service(week: Week) -> None:
     request = r'exec 3<>/dev/tcp/127.0.0.1/7980; printf "GET /api/state HTTP/1.0\r\n\r\n" >&3'
     host.run("systemctl reload sotto-web")
     wait_for("the web UI lists gw-3", lambda: "gw-3" in host.run(f"bash -c '{request}; cat <&3'"))
+    as_alice = f"runuser -u alice -- bash -c '{request}; cat <&3'"
+    expect("the web UI refuses alice", "usermod -aG sotto-view alice" in host.run(as_alice))
+    host.run("usermod -aG sotto-view alice")
+    wait_for("the web UI serves alice", lambda: "gw-3" in host.run(as_alice))
     host.write("/etc/sotto-web/web.toml", "[web]\nmisspelled = 1\n")
     expect_failure(host, "systemctl reload sotto-web")
     wait_for("the journal has the rejected reload",

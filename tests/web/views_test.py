@@ -126,8 +126,9 @@ class SiteTest(unittest.TestCase):
         cls.port = free_port()
         locations = "".join(f"location /ui/{name}/ {{ proxy_pass {site.url}; }}"
                             for name, site in cls.sites.items())
+        # Under root, the workers would otherwise run as a user whom sotto-web refuses.
         (folder / "nginx.conf").write_text(
-            f"daemon off; pid {folder}/nginx.pid; error_log stderr; events {{}} http {{"
+            f"user root; daemon off; pid {folder}/nginx.pid; error_log stderr; events {{}} http {{"
             "access_log off; proxy_http_version 1.1; proxy_buffering off;"
             f"server {{ listen 127.0.0.1:{cls.port}; {locations} }} }}")
         processes = cls.enterClassContext(Processes(str(folder)))

@@ -124,7 +124,8 @@ async function onStreamError() {
   onChange();
   const response = await fetch("api/session").catch(() => null);
   const isLoggingOut = Date.now() - logoutAt < LOGOUT_WAIT_MS;
-  if (response?.status === 401 && !isLoggingOut) location.reload();  // the session has ended
+  const isRefused = [401, 403].includes(response?.status);  // the session or the access has ended
+  if (isRefused && !isLoggingOut) location.reload();
   else setTimeout(connect, RETRY_MS);
 }
 

@@ -29,7 +29,8 @@ TEST_F(WebSettingsTest, BindsToLoopbackByDefault) {
   const auto settings = Load("");
   SOTTO_ASSERT_OK(settings);
   EXPECT_EQ(ToString(settings->bind), "127.0.0.1:7980");
-  EXPECT_TRUE(settings->is_open());
+  EXPECT_FALSE(settings->has_accounts());
+  EXPECT_FALSE(settings->open);
 }
 
 TEST_F(WebSettingsTest, ANonLoopbackAddressRequiresALogin) {
@@ -37,11 +38,19 @@ TEST_F(WebSettingsTest, ANonLoopbackAddressRequiresALogin) {
   EXPECT_THAT(Load(beyond), HasCode("WEB_OPEN_TO_ALL"));
   const auto settings = Load(beyond + kUser);
   SOTTO_ASSERT_OK(settings);
-  EXPECT_FALSE(settings->is_open());
+  EXPECT_TRUE(settings->has_accounts());
 }
 
 TEST_F(WebSettingsTest, AProxyRequiresALogin) {
   EXPECT_THAT(Load("[web]\nbehind_proxy = true\n"), HasCode("WEB_OPEN_TO_ALL"));
+}
+
+TEST_F(WebSettingsTest, OpenAppliesOnlyToLoopback) {
+  EXPECT_TRUE(Load("[web]\nopen = true\n").value().open);
+  EXPECT_TRUE(Load("", {{"SOTTO_WEB_OPEN", "true"}}).value().open);
+  EXPECT_THAT(Load("[web]\nopen = \"yes\"\n"), HasCode("WEB_CONFIG_INVALID"));
+  EXPECT_THAT(Load("[web]\nopen = true\nbind = \"10.0.3.11:7980\"\n"), HasCode("WEB_OPEN_TO_ALL"));
+  EXPECT_THAT(Load("[web]\nopen = true\nbehind_proxy = true\n"), HasCode("WEB_OPEN_TO_ALL"));
 }
 
 TEST_F(WebSettingsTest, EnvironmentVariablesOverrideTheFile) {

@@ -1,10 +1,13 @@
 // sotto dashboard: serves the web UI (cmd/web) to a local browser until the command exits.
+#include <unistd.h>
+
 #include <cstdlib>
 #include <memory>
 #include <ostream>
 #include <string>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -27,6 +30,13 @@ bool HasDesktop() {
   return std::getenv("DISPLAY") != nullptr || std::getenv("WAYLAND_DISPLAY") != nullptr;
 }
 
+// Under sudo, the link can open in the browser that the user is already running.
+uid_t DesktopUser() {
+  const char* const sudo_uid = std::getenv("SUDO_UID");
+  uid_t user = 0;
+  return sudo_uid != nullptr && absl::SimpleAtoi(sudo_uid, &user) ? user : geteuid();
+}
+
 std::string PortForwardCommand(const std::string& port) {
   if (std::getenv("KUBERNETES_SERVICE_HOST") != nullptr)
     return "kubectl port-forward THIS-POD " + port;
@@ -43,7 +53,7 @@ absl::StatusOr<int> Show(Context& context, const DashboardFlags& flags) {
     SOTTO_RETURN_IF_ERROR(ApiClient(socket, context.TimeoutOr(5)).Call(api::kGetVersion).status());
   }
   Interrupt interrupt;
-  SOTTO_ASSIGN_OR_RETURN(const auto server, WebServer::StartWithLink(sockets));
+  SOTTO_ASSIGN_OR_RETURN(const auto server, WebServer::StartWithLink(sockets, DesktopUser()));
   const std::string link = server->link();
   const std::string port = link.substr(0, link.rfind('/')).substr(link.find(':', 6) + 1);
   const int printed = PrintOne(
@@ -55,7 +65,7 @@ absl::StatusOr<int> Show(Context& context, const DashboardFlags& flags) {
       });
   context.out().flush();
   if (printed != kExitOk) return printed;
-  if (!flags.no_open && HasDesktop()) RunProgram({"xdg-open", link});
+  if (!flags.no_open && HasDesktop()) RunProgram({"xdg-open", server->browser_link()});
   context.Note("Press Ctrl-C to stop the web UI.");
   while (!interrupt.raised() && !context.ReaderGone()) interrupt.Sleep(1);
   return kExitOk;

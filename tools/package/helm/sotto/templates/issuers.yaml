@@ -76,6 +76,7 @@ spec:
           command: [sotto-web]
           env:
             - {name: SOTTO_WEB_NODES, value: /run/sotto-view/api/view.sock}
+            - {name: SOTTO_WEB_OPEN, value: "true"}
           volumeMounts:
             - {name: sotto-view, mountPath: /run/sotto-view}
         {{- end }}
