@@ -114,6 +114,15 @@ void UseCachedKeys(const KeyStartup& start, const absl::Status& table_status, No
   keys->keyring = MakeKeyring(start, keys->policy, std::move(ring));
 }
 
+bool MayStartFromCache(const AgentConfig& config, const KeyPolicy& policy) {
+  return UsesKeyCache(config) && (policy.keks != nullptr || AllowsPlainCache(config));
+}
+
+bool HasUsableCache(const AgentConfig& config, const KeyPolicy& policy) {
+  return MayStartFromCache(config, policy) &&
+         ReadCache(config, policy.keks, policy.generation_seen).ok();
+}
+
 // Starts from the key cache after the database failed with `table_status`. Returns that error if
 // the cache is unusable or the failure needs an operator. A rejected login counts as an outage.
 absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& table_status,
@@ -122,8 +131,7 @@ absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& tabl
   const LogSink& log = start.log;
   const bool is_away = IsRetryable(table_status, RetryWithin::kService) ||
                        ErrorCode(table_status) == codes::kDbAuthFailed;
-  if (!is_away || !UsesKeyCache(config)) return table_status;
-  if (keys->policy.keks == nullptr && !AllowsPlainCache(config)) return table_status;
+  if (!is_away || !MayStartFromCache(config, keys->policy)) return table_status;
   absl::StatusOr<NodeKeys> ring =
       ReadCache(config, keys->policy.keks, keys->policy.generation_seen);
   if (!ring.ok()) {
@@ -407,6 +415,9 @@ absl::Status TryFirstKeys(const KeyStartup& start, KekRingRef keks, FirstKeys* k
   keys->database = start.database;
   if (keys->database == nullptr) {
     SOTTO_ASSIGN_OR_RETURN(keys->database, OpenDatabase(config.store.url, options));
+  }
+  if (IsServerStore(config) && HasUsableCache(config, keys->policy)) {
+    keys->database->SkipFirstLookUpWait();
   }
   GuardAgainstOtherClusters(start, keys);
   if (StartWithWithheldKeys(start, /*probes=*/false, keys)) return absl::OkStatus();
