@@ -1,58 +1,44 @@
 #include "crypto/base64.h"
 
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+
 #include <algorithm>
+#include <climits>
 #include <optional>
 
 #include "absl/status/status.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/text.h"
 
 namespace sotto {
 namespace {
 
 using absl::StatusCode;
 
-// The six bits of a character, or -1.
-int ValueOf(char c) {
-  if (c >= 'A' && c <= 'Z') return c - 'A';
-  if (c >= 'a' && c <= 'z') return c - 'a' + 26;
-  if (c >= '0' && c <= '9') return c - '0' + 52;
-  if (c == '+') return 62;
-  if (c == '/') return 63;
-  return -1;
-}
-
+// The library's decoder is lenient, so a text is valid only if encoding its bytes reproduces it.
 std::optional<SecretBytes> Decode(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
   if (text.empty()) return SecretBytes();
+  if (text.size() % 4 != 0 || text.size() > INT_MAX) return std::nullopt;
+  const std::span<const uint8_t> given = internal::BytesOf(text);
+  SecretBytes padded(text.size() / 4 * 3), again(text.size() + 1);
+  if (EVP_DecodeBlock(padded.mutable_view().data(), given.data(), static_cast<int>(text.size())) <
+      0)
+    return std::nullopt;
   const size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-  SecretBytes bytes(text.size() / 4 * 3 - padding);
-  const std::span<uint8_t> out = bytes.mutable_view();
-  uint32_t bits = 0;
-  int bit_count = 0;
-  size_t at = 0;
-  for (const char c : text.substr(0, text.size() - padding)) {
-    const int value = ValueOf(c);
-    if (value < 0) return std::nullopt;
-    bits = bits << 6 | static_cast<uint32_t>(value);
-    bit_count += 6;
-    if (bit_count >= 8) {
-      bit_count -= 8;
-      out[at++] = static_cast<uint8_t>(bits >> bit_count);
-    }
-  }
-  const bool stray_bits = (bits & ((1u << bit_count) - 1)) != 0;
-  if (stray_bits || at != out.size()) return std::nullopt;
+  SecretBytes bytes(padded.view().first(padded.size() - padding));
+  EVP_EncodeBlock(again.mutable_view().data(), bytes.view().data(), static_cast<int>(bytes.size()));
+  if (CRYPTO_memcmp(again.view().data(), given.data(), given.size()) != 0) return std::nullopt;
   return bytes;
 }
 
 absl::Status BadBase64(std::string_view text) {
-  const bool url_safe = text.find_first_of("-_") != std::string_view::npos &&
-                        std::all_of(text.begin(), text.end(), [](char c) {
-                          return c == '-' || c == '_' || c == '=' || ValueOf(c) >= 0;
-                        });
+  const bool url_safe =
+      text.find_first_of("-_") != std::string_view::npos && IsAlphanumericOr(text, "-_=+/");
   if (url_safe) {
     return CodedError(StatusCode::kInvalidArgument, codes::kKeyBadBase64,
                       "the key uses URL-safe base64; replace - with + and _ with /");

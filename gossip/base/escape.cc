@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/codecvt_internal.h"
 
 namespace sotto {
 namespace {
@@ -39,22 +40,18 @@ struct Character {
 
 // The character at the head of `text`, which is not empty; a byte that begins none stands alone.
 Character FirstOf(std::string_view text) {
-  const auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
-  const unsigned char first = byte(0);
+  const auto first = static_cast<unsigned char>(text[0]);
   if (first < 0x80) return {first, text.substr(0, 1)};
-  const Character stray{kStrayByte, text.substr(0, 1)};
-  if (first < 0xc2 || first > 0xf4) return stray;
-  const size_t length = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-  if (text.size() < length) return stray;
-  uint32_t code = first & (0x7fu >> length);
-  for (size_t i = 1; i < length; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return stray;
-    code = code << 6 | (byte(i) & 0x3fu);
-  }
-  const bool overlong = (length == 3 && code < 0x800) || (length == 4 && code < 0x10000);
-  const bool surrogate = code >= 0xd800 && code < 0xe000;
-  if (overlong || surrogate || code > 0x10ffff) return stray;
-  return {code, text.substr(0, length)};
+  char32_t code = 0;
+  char32_t* written = nullptr;
+  const char* read = nullptr;
+  std::mbstate_t state = {};
+  internal::Utf8Converter<char32_t>().in(state, text.data(), text.data() + text.size(), read, &code,
+                                         &code + 1, written);
+  // Before version 14, libstdc++ accepts surrogates.
+  const bool is_surrogate = code >= 0xd800 && code < 0xe000;
+  if (written == &code || is_surrogate) return {kStrayByte, text.substr(0, 1)};
+  return {code, {text.data(), read}};
 }
 
 // Removes and returns the leading bytes below DEL. Most texts have no others.
