@@ -321,8 +321,7 @@ constexpr CodeInfo kKeysPages[] = {
      "Its file or environment variable has no content or contains a NUL byte.",
      "Write the secret again, for example with `install -m 0600 /dev/stdin PATH`."},
     {"SECRET_ENCODING", "A secret file has an unsupported text encoding.",
-     "The file starts with a UTF-16 byte order mark but is not valid UTF-16. It may be corrupt or "
-     "UTF-32.",
+     "The file is in UTF-32, in damaged UTF-16, or in UTF-16 without a byte order mark.",
      "Save the file again as UTF-8."},
     {"SECRET_MISSING", "A configured secret was not found.",
      "The environment variable is not set, or systemd did not pass a credential with that name.",

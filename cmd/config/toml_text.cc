@@ -8,15 +8,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "cmd/config/unquoted.h"
-#include "gossip/base/utf16.h"
+#include "gossip/base/file_text.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto {
 namespace {
 
 namespace utf = boost::locale::utf;
 using CodePoint = utf::code_point;
-
-constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf";
 
 std::string Encode(CodePoint c) {
   std::string out;
@@ -149,17 +148,16 @@ class Scan {
 
 }  // namespace
 
-std::string DecodeTextFile(std::string_view bytes) {
-  if (const std::optional<Utf16Text> wide = MarkedUtf16(bytes)) return ToUtf8(*wide);
-  if (bytes.starts_with(kUtf8Mark)) bytes.remove_prefix(kUtf8Mark.size());
-  std::string text(bytes);
+absl::StatusOr<std::string> DecodeTextLines(std::string_view bytes) {
+  SOTTO_ASSIGN_OR_RETURN(std::string text, DecodeFileText(bytes));
   if (text.find('\n') == std::string::npos) std::replace(text.begin(), text.end(), '\r', '\n');
   return text;
 }
 
 TomlText CleanToml(std::string_view bytes) {
-  TomlText result;
-  result.text = DecodeTextFile(bytes);
+  absl::StatusOr<std::string> text = DecodeTextLines(bytes);
+  if (!text.ok()) return {.fault = TomlFault{.message = std::string(text.status().message())}};
+  TomlText result{.text = *std::move(text)};
   Scan(result.text).Run(&result);
   return result;
 }

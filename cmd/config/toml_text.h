@@ -10,6 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "absl/status/statusor.h"
+
 namespace sotto {
 
 // The parts of a dotted key, and the brackets that are open at a time. The deepest setting has 3.
@@ -28,10 +30,10 @@ struct TomlText {
   std::optional<TomlFault> suspect;
 };
 
-// Removes a byte order mark, converts UTF-16, and converts line endings that are only CR to LF.
-std::string DecodeTextFile(std::string_view bytes);
+// Applies DecodeFileText, and converts line endings that are only CR to LF.
+absl::StatusOr<std::string> DecodeTextLines(std::string_view bytes);
 
-// Applies DecodeTextFile first.
+// Applies DecodeTextLines first.
 TomlText CleanToml(std::string_view bytes);
 
 // The likely cause of an error that the parser reported for `clean.text`.

@@ -1,17 +1,19 @@
 #include "crypto/pki/pem_text.h"
 
+#include <openssl/asn1.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 
 #include <algorithm>
-#include <optional>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/openssl_exit.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
-#include "gossip/base/utf16.h"
+#include "gossip/base/file_text.h"
 
 namespace sotto::internal {
 namespace {
@@ -69,15 +71,17 @@ bool PemBlock::IsSealed() const {
 
 PemText::PemText(std::string_view text) {
   KeepOpenSslAtExit();
-  if (const std::optional<Utf16Text> wide = MarkedUtf16(text)) narrow_ = ToUtf8(*wide);
   if (IsDer(text)) {
     blocks_.push_back({{}, text, 1});
+  } else if (absl::StatusOr<std::string> decoded = DecodeFileText(text); decoded.ok()) {
+    text_ = *std::move(decoded);
+    Split(text_);
   } else {
-    Split(narrow_.empty() ? text : std::string_view(narrow_));
+    status_ = WithCode(decoded.status(), codes::kPemDamaged);
   }
 }
 
-PemText::~PemText() { OPENSSL_cleanse(narrow_.data(), narrow_.size()); }
+PemText::~PemText() { OPENSSL_cleanse(text_.data(), text_.size()); }
 
 void PemText::Split(std::string_view text) {
   size_t line = 1;
@@ -133,6 +137,24 @@ std::string PemText::Contents() const {
     if (told.size() == 4) break;
   }
   return text;
+}
+
+DerValue TakeDerValue(std::string_view* bytes) {
+  const auto* const start = reinterpret_cast<const uint8_t*>(bytes->data());
+  const uint8_t* content = start;
+  long size = 0;  // NOLINT(runtime/int): OpenSSL's type
+  int tag = 0, tag_class = 0;
+  constexpr int kInvalidOrIndefinite = 0x81;
+  const int flags = ASN1_get_object(&content, &size, &tag, &tag_class,
+                                    static_cast<decltype(size)>(bytes->size()));
+  if ((flags & kInvalidOrIndefinite) != 0) {
+    ERR_clear_error();
+    return {};
+  }
+  bytes->remove_prefix(static_cast<size_t>(content - start));
+  const DerValue value{*start, bytes->substr(0, static_cast<size_t>(size))};
+  bytes->remove_prefix(value.content.size());
+  return value;
 }
 
 std::string_view ContainerLabel(std::string_view der) {

@@ -7,6 +7,7 @@
 #define SOTTO_CRYPTO_PKI_PEM_TEXT_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,10 +49,21 @@ class PemText {
  private:
   void Split(std::string_view text);
 
-  std::string narrow_;  // the text, where it came as UTF-16; wiped
+  std::string text_;  // the blocks point into it, unless the file is DER
   std::vector<PemBlock> blocks_;
   absl::Status status_;
 };
+
+inline constexpr uint8_t kDerInteger = 0x02, kDerOctetString = 0x04, kDerOid = 0x06,
+                         kDerUtcTime = 0x17, kDerGeneralizedTime = 0x18, kDerSequence = 0x30;
+
+struct DerValue {
+  uint8_t tag = 0;  // the value's first byte; 0: there is no complete value
+  std::string_view content;
+};
+
+// Removes the first value from `bytes`, and copies nothing.
+DerValue TakeDerValue(std::string_view* bytes);
 
 // "PKCS7" or "PKCS12" if `der` starts like such a file, which sotto does not read. Otherwise empty.
 std::string_view ContainerLabel(std::string_view der);

@@ -1,13 +1,12 @@
 #include <openssl/asn1.h>
 #include <openssl/objects.h>
 
-#include <algorithm>
 #include <array>
 #include <memory>
-#include <span>
 #include <vector>
 
 #include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/pem_text.h"
 #include "crypto/pki/private_key_der_internal.h"
 #include "gossip/base/bytes.h"
 
@@ -19,47 +18,40 @@
 namespace sotto::internal {
 namespace {
 
-using DerBytes = std::span<const uint8_t>;
 using SecretBnPtr = std::unique_ptr<BIGNUM, OpenSslFree<BN_clear_free>>;
 
 #ifdef OPENSSL_IS_BORINGSSL
 
 // BoringSSL wipes all memory that it frees, so its own decoder reads every key.
-EvpPkeyPtr ImportPrivateKey(DerBytes /*der*/) { return nullptr; }
+EvpPkeyPtr ImportPrivateKey(std::string_view /*der*/) { return nullptr; }
 
 #else
 
 using ParamBuilderPtr = std::unique_ptr<OSSL_PARAM_BLD, OpenSslFree<OSSL_PARAM_BLD_free>>;
 
+constexpr uint8_t kEcParametersTag = 0xa0;
+
 // Removes the first value from `der`, and returns its content. If that value is invalid or has
 // another tag, the result is empty and `der` stays as it is.
-DerBytes TakeDerValue(DerBytes* der, int tag, int tag_class = V_ASN1_UNIVERSAL) {
-  const uint8_t* content = der->data();
-  long size = 0;  // NOLINT(runtime/int): OpenSSL's type
-  int found_tag = 0, found_class = 0;
-  constexpr int kInvalidOrIndefinite = 0x81;
-  const int flags = ASN1_get_object(&content, &size, &found_tag, &found_class,
-                                    static_cast<decltype(size)>(der->size()));
-  if ((flags & kInvalidOrIndefinite) != 0 || found_tag != tag || found_class != tag_class)
-    return {};
-  *der = der->subspan(static_cast<size_t>(content - der->data() + size));
-  return {content, static_cast<size_t>(size)};
+std::string_view TakeIfTagged(std::string_view* der, uint8_t tag) {
+  if (!der->starts_with(static_cast<char>(tag))) return {};
+  return TakeDerValue(der).content;
 }
 
 // Removes an object identifier from `der`. NID_undef if there is none, or if it is unknown.
-int TakeNid(DerBytes* der) {
-  const uint8_t* start = der->data();
-  if (TakeDerValue(der, V_ASN1_OBJECT).empty()) return NID_undef;
+int TakeNid(std::string_view* der) {
+  const uint8_t* start = BytesOf(*der).data();
+  if (TakeIfTagged(der, kDerOid).empty()) return NID_undef;
   const std::unique_ptr<ASN1_OBJECT, OpenSslFree<ASN1_OBJECT_free>> object(
-      d2i_ASN1_OBJECT(nullptr, &start, der->data() - start));
+      d2i_ASN1_OBJECT(nullptr, &start, BytesOf(*der).data() - start));
   return OBJ_obj2nid(object.get());
 }
 
 // OpenSSL also wipes the copies that it makes of a number with the flag "secure".
-SecretBnPtr SecretNumberOf(DerBytes bytes) {
+SecretBnPtr SecretNumberOf(std::string_view bytes) {
   SecretBnPtr number(bytes.empty() ? nullptr : BN_secure_new());
-  const bool is_read =
-      number && BN_bin2bn(bytes.data(), static_cast<int>(bytes.size()), number.get()) != nullptr;
+  const bool is_read = number && BN_bin2bn(BytesOf(bytes).data(), static_cast<int>(bytes.size()),
+                                           number.get()) != nullptr;
   return is_read ? std::move(number) : nullptr;
 }
 
@@ -74,11 +66,11 @@ EvpPkeyPtr KeyFromParams(const char* type, OSSL_PARAM_BLD* builder) {
 }
 
 // ECPrivateKey of RFC 5915. `curve` applies if the key names none.
-EvpPkeyPtr ImportEcKey(DerBytes der, int curve) {
-  DerBytes fields = TakeDerValue(&der, V_ASN1_SEQUENCE);
-  TakeDerValue(&fields, V_ASN1_INTEGER);  // the version
-  const SecretBnPtr scalar = SecretNumberOf(TakeDerValue(&fields, V_ASN1_OCTET_STRING));
-  if (DerBytes named = TakeDerValue(&fields, 0, V_ASN1_CONTEXT_SPECIFIC); !named.empty()) {
+EvpPkeyPtr ImportEcKey(std::string_view der, int curve) {
+  std::string_view fields = TakeIfTagged(&der, kDerSequence);
+  TakeIfTagged(&fields, kDerInteger);  // the version
+  const SecretBnPtr scalar = SecretNumberOf(TakeIfTagged(&fields, kDerOctetString));
+  if (std::string_view named = TakeIfTagged(&fields, kEcParametersTag); !named.empty()) {
     curve = TakeNid(&named);
   }
   const std::unique_ptr<EC_GROUP, OpenSslFree<EC_GROUP_free>> group(
@@ -107,16 +99,16 @@ EvpPkeyPtr ImportEcKey(DerBytes der, int curve) {
 }
 
 // RSAPrivateKey of RFC 8017.
-EvpPkeyPtr ImportRsaKey(DerBytes der) {
-  DerBytes fields = TakeDerValue(&der, V_ASN1_SEQUENCE);
-  TakeDerValue(&fields, V_ASN1_INTEGER);  // the version
+EvpPkeyPtr ImportRsaKey(std::string_view der) {
+  std::string_view fields = TakeIfTagged(&der, kDerSequence);
+  TakeIfTagged(&fields, kDerInteger);  // the version
   const ParamBuilderPtr builder(OSSL_PARAM_BLD_new());
   std::vector<SecretBnPtr> numbers;  // the builder borrows them
   for (const char* name :
        {OSSL_PKEY_PARAM_RSA_N, OSSL_PKEY_PARAM_RSA_E, OSSL_PKEY_PARAM_RSA_D,
         OSSL_PKEY_PARAM_RSA_FACTOR1, OSSL_PKEY_PARAM_RSA_FACTOR2, OSSL_PKEY_PARAM_RSA_EXPONENT1,
         OSSL_PKEY_PARAM_RSA_EXPONENT2, OSSL_PKEY_PARAM_RSA_COEFFICIENT1}) {
-    numbers.push_back(SecretNumberOf(TakeDerValue(&fields, V_ASN1_INTEGER)));
+    numbers.push_back(SecretNumberOf(TakeIfTagged(&fields, kDerInteger)));
     if (!builder || !numbers.back() ||
         OSSL_PARAM_BLD_push_BN(builder.get(), name, numbers.back().get()) != 1) {
       return nullptr;
@@ -127,19 +119,19 @@ EvpPkeyPtr ImportRsaKey(DerBytes der) {
 }
 
 // CurvePrivateKey of RFC 8410.
-EvpPkeyPtr ImportEd25519Key(DerBytes der) {
-  const DerBytes seed = TakeDerValue(&der, V_ASN1_OCTET_STRING);
+EvpPkeyPtr ImportEd25519Key(std::string_view der) {
+  const std::string_view seed = TakeIfTagged(&der, kDerOctetString);
   if (seed.empty()) return nullptr;
   return EvpPkeyPtr(
-      EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, nullptr, seed.data(), seed.size()));
+      EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, nullptr, BytesOf(seed).data(), seed.size()));
 }
 
-EvpPkeyPtr ImportPrivateKey(DerBytes der) {
-  DerBytes rest = der;
-  DerBytes fields = TakeDerValue(&rest, V_ASN1_SEQUENCE);
-  if (TakeDerValue(&fields, V_ASN1_INTEGER).empty()) return nullptr;
-  DerBytes algorithm = TakeDerValue(&fields, V_ASN1_SEQUENCE);
-  const DerBytes key = TakeDerValue(&fields, V_ASN1_OCTET_STRING);
+EvpPkeyPtr ImportPrivateKey(std::string_view der) {
+  std::string_view rest = der;
+  std::string_view fields = TakeIfTagged(&rest, kDerSequence);
+  if (TakeIfTagged(&fields, kDerInteger).empty()) return nullptr;
+  std::string_view algorithm = TakeIfTagged(&fields, kDerSequence);
+  const std::string_view key = TakeIfTagged(&fields, kDerOctetString);
   const bool is_pkcs8 = !algorithm.empty();
   if (!is_pkcs8) return key.empty() ? ImportRsaKey(der) : ImportEcKey(der, NID_undef);
   switch (TakeNid(&algorithm)) {
@@ -170,7 +162,7 @@ constexpr size_t kPkcs8PointBytes = 65;
 }  // namespace
 
 EvpPkeyPtr DecodePrivateKey(std::string_view der) {
-  if (EvpPkeyPtr key = ImportPrivateKey(BytesOf(der))) return key;
+  if (EvpPkeyPtr key = ImportPrivateKey(der)) return key;
   const uint8_t* at = BytesOf(der).data();
   // NOLINTNEXTLINE(runtime/int): OpenSSL's type
   return EvpPkeyPtr(d2i_AutoPrivateKey(nullptr, &at, static_cast<long>(der.size())));

@@ -2,61 +2,29 @@
 
 #include <algorithm>
 #include <array>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/pem_text.h"
+#include "crypto/wiped_text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/escape.h"
+#include "gossip/base/file_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
-#include "gossip/base/utf16.h"
 
 namespace sotto {
 namespace {
 
 using Bytes = std::span<const uint8_t>;
 
-constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf";
 constexpr std::string_view kNoBreakSpace = "\xc2\xa0";
 constexpr std::string_view kZeroWidthSpace = "\xe2\x80\x8b";
 
 std::string_view TextOf(Bytes bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-
-// ---- encodings ----------------------------------------------------------------------------------
-
-// Nothing where the text is no UTF-16. Without a mark, only ASCII in UTF-16 is beyond doubt: every
-// second byte of it is zero.
-std::optional<Utf16Text> Utf16Of(Bytes typed) {
-  if (std::optional<Utf16Text> marked = MarkedUtf16(TextOf(typed))) return marked;
-  if (typed.size() < 4 || typed.size() % 2 != 0) return std::nullopt;
-  const size_t zero = typed[0] == 0 ? 0 : 1;
-  for (size_t i = 0; i < typed.size(); ++i) {
-    if ((typed[i] == 0) != (i % 2 == zero)) return std::nullopt;
-  }
-  return Utf16Text{TextOf(typed), /*is_big_endian=*/zero == 0};
-}
-
-absl::Status BadEncoding(std::string_view why) {
-  return CodedError(
-      absl::StatusCode::kInvalidArgument, codes::kSecretEncoding,
-      absl::StrCat("the secret is encoded as UTF-16 and ", std::string(why), "; save it as UTF-8"));
-}
-
-absl::StatusOr<SecretBytes> FromUtf16(const Utf16Text& typed) {
-  if (typed.bytes.size() % 2 != 0) return BadEncoding("ends with an incomplete character");
-  SecretBytes space(typed.bytes.size() / 2 * 3);
-  bool is_whole = false;
-  const Bytes text = space.view().first(ToUtf8(typed, space.mutable_view(), &is_whole));
-  if (!is_whole) return BadEncoding("contains an incomplete character");
-  if (TextOf(text).find('\0') != std::string_view::npos) {
-    return BadEncoding("contains a NUL character");
-  }
-  return SecretBytes(text);
 }
 
 // ---- what does not belong to the secret ---------------------------------------------------------
@@ -166,43 +134,22 @@ SecretBytes CleanPem(std::string_view text) {
 
 // ---- DER ----------------------------------------------------------------------------------------
 
-struct DerValue {
-  uint8_t tag = 0;  // 0: there is no complete value
-  std::string_view content;
-};
-
-// Removes the first value from `bytes`.
-DerValue TakeDerValue(std::string_view* bytes) {
-  if (bytes->size() < 2) return {};
-  size_t size = static_cast<uint8_t>((*bytes)[1]);
-  size_t start = 2;
-  if (size >= 0x80) {
-    start += size - 0x80;
-    if (start == 2 || start > 6 || start > bytes->size()) return {};
-    size = 0;
-    for (size_t i = 2; i < start; ++i) size = size << 8 | static_cast<uint8_t>((*bytes)[i]);
-  }
-  if (size > bytes->size() - start) return {};
-  const DerValue value{static_cast<uint8_t>(bytes->front()), bytes->substr(start, size)};
-  bytes->remove_prefix(start + size);
-  return value;
-}
-
 // The PEM label for a file that is exactly one DER object; empty for any other file.
 std::string_view DerLabel(std::string_view bytes) {
-  constexpr uint8_t kInteger = 0x02, kOid = 0x06, kUtcTime = 0x17, kGeneralizedTime = 0x18;
-  constexpr uint8_t kSequence = 0x30;
+  using internal::DerValue;
+  using internal::TakeDerValue;
   if (const std::string_view label = internal::ContainerLabel(bytes); !label.empty()) return label;
   DerValue whole = TakeDerValue(&bytes);
-  if (whole.tag != kSequence || !bytes.empty()) return "";
+  if (whole.tag != internal::kDerSequence || !bytes.empty()) return "";
   DerValue first = TakeDerValue(&whole.content);
-  if (first.tag == kInteger) return "PRIVATE KEY";
-  if (first.tag != kSequence) return "";
+  if (first.tag == internal::kDerInteger) return "PRIVATE KEY";
+  if (first.tag != internal::kDerSequence) return "";
   DerValue field = TakeDerValue(&first.content);
-  if (field.tag == kOid) return "ENCRYPTED PRIVATE KEY";
+  if (field.tag == internal::kDerOid) return "ENCRYPTED PRIVATE KEY";
   // A revocation list has its dates at this level. A certificate has them one level deeper.
   for (; field.tag != 0; field = TakeDerValue(&first.content)) {
-    if (field.tag == kUtcTime || field.tag == kGeneralizedTime) return "X509 CRL";
+    if (field.tag == internal::kDerUtcTime || field.tag == internal::kDerGeneralizedTime)
+      return "X509 CRL";
   }
   return "CERTIFICATE";
 }
@@ -226,7 +173,6 @@ SecretBytes PemOfDer(std::string_view der, std::string_view label) {
 }
 
 SecretBytes Clean(std::string_view text, SecretForm form) {
-  TakePrefix(&text, kUtf8Mark);
   switch (form) {
     case SecretForm::kPem:
       return CleanPem(text);
@@ -240,19 +186,6 @@ SecretBytes Clean(std::string_view text, SecretForm form) {
   return SecretBytes(std::span(reinterpret_cast<const uint8_t*>(text.data()), text.size()));
 }
 
-bool IsUtf8(std::string_view text) {
-  for (size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<uint8_t>(text[i]);
-    if (byte < 0x80) continue;
-    size_t more = byte >= 0xc2 && byte < 0xe0 ? 1 : (byte & 0xf0) == 0xe0 ? 2 : 3;
-    if (byte < 0xc2 || byte > 0xf4) return false;
-    for (; more > 0; --more) {
-      if (++i >= text.size() || (static_cast<uint8_t>(text[i]) & 0xc0) != 0x80) return false;
-    }
-  }
-  return true;
-}
-
 }  // namespace
 
 absl::StatusOr<SecretBytes> MeantSecret(std::span<const uint8_t> typed, SecretForm form) {
@@ -260,10 +193,9 @@ absl::StatusOr<SecretBytes> MeantSecret(std::span<const uint8_t> typed, SecretFo
     const std::string_view label = DerLabel(TextOf(typed));
     if (!label.empty()) return PemOfDer(TextOf(typed), label);
   }
-  const std::optional<Utf16Text> wide = Utf16Of(typed);
-  if (!wide.has_value()) return Clean(TextOf(typed), form);
-  SOTTO_ASSIGN_OR_RETURN(const SecretBytes text, FromUtf16(*wide));
-  return Clean(TextOf(text.view()), form);
+  absl::StatusOr<std::string> text = DecodeFileText(TextOf(typed));
+  if (!text.ok()) return internal::WithCode(text.status(), codes::kSecretEncoding);
+  return Clean(WipedText(*std::move(text)), form);
 }
 
 absl::StatusOr<SecretBytes> ReadSecretText(const std::string& path, SecretForm form,
@@ -285,7 +217,7 @@ absl::StatusOr<std::string> ReadPemFile(const std::string& path, size_t bytes_ma
 std::string PasswordDoubt(std::span<const uint8_t> password) {
   const std::string_view text = TextOf(password);
   if (text.empty()) return "";
-  if (!IsUtf8(text)) {
+  if (WipedText(ValidUtf8(text)) != text) {
     return "it is not valid UTF-8, so an editor may have saved it in another encoding";
   }
   if (text.find_first_of("\r\n") != std::string_view::npos) return "it has several lines";

@@ -25,8 +25,8 @@ enum class SecretForm : uint8_t {
   kPem,     // one or more blocks; each line begins where its text does
 };
 
-// INVALID_ARGUMENT SECRET_ENCODING: marked as UTF-16, and not that. Where nothing is left, the
-// result is empty.
+// INVALID_ARGUMENT SECRET_ENCODING: UTF-16 that is damaged or lacks its mark. Where nothing is
+// left, the result is empty.
 absl::StatusOr<SecretBytes> MeantSecret(std::span<const uint8_t> typed, SecretForm form);
 
 // A secret file, under the rules of ReadSecretFile, and with its codes.

@@ -20,6 +20,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/file_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "store/files/file_info.h"
@@ -40,10 +41,10 @@ absl::Status BadOption(const char* field, const char* problem) {
                     absl::StrCat(field, ": ", problem));
 }
 
-// An editor may put a UTF-8 byte order mark into an empty file.
-bool IsBlankToken(absl::string_view text) {
-  absl::ConsumePrefix(&text, "\xEF\xBB\xBF");
-  return absl::StripAsciiWhitespace(text).empty();
+// An editor may put a byte order mark into an empty file.
+bool IsBlankToken(const std::string& bytes) {
+  const absl::StatusOr<WipedText> text = DecodeFileText(bytes);
+  return text.ok() && absl::StripAsciiWhitespace(*text).empty();
 }
 
 // `tls.ca` alone only names the CA that an enrollment must lead to.

@@ -11,10 +11,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "crypto/sha256.h"
+#include "crypto/wiped_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/file_text.h"
 #include "gossip/base/text.h"
-#include "gossip/base/utf16.h"
 
 namespace sotto {
 namespace {
@@ -99,12 +100,10 @@ struct Letters {
   std::vector<size_t> word_ends;
 };
 
-Letters LettersOf(std::string_view input) {
-  const std::optional<Utf16Text> utf16 = MarkedUtf16(input);
+Letters LettersOf(const std::string& input) {
   // JSON and templates write line breaks as escapes, and mail encodes them as quoted-printable.
   const std::string plain = absl::StrReplaceAll(
-      utf16.has_value() ? ToUtf8(*utf16) : std::string(input),
-      {{"\\n", " "}, {"\\r", " "}, {"\\t", " "}, {"=20", " "}, {"=0D", " "}, {"=0A", " "}});
+      input, {{"\\n", " "}, {"\\r", " "}, {"\\t", " "}, {"=20", " "}, {"=0D", " "}, {"=0A", " "}});
   Letters out;
   for (const char c : plain + " ") {
     if (absl::ascii_isalnum(static_cast<unsigned char>(c))) {
@@ -189,7 +188,12 @@ absl::StatusOr<InviteToken> ParseToken(std::string_view text) {
 }
 
 absl::StatusOr<InviteToken> FindToken(std::string_view text) {
-  const Letters letters = LettersOf(text);
+  const absl::StatusOr<WipedText> decoded = DecodeFileText(text);
+  if (!decoded.ok()) {
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kTokenInvalid,
+                      std::string(decoded.status().message()));
+  }
+  const Letters letters = LettersOf(*decoded);
   std::optional<InviteToken> found;
   for (size_t at = letters.text.find(kTokenMark); at != std::string::npos;
        at = letters.text.find(kTokenMark, at + 1)) {

@@ -295,7 +295,9 @@ void Expand(const Component& parent, const TemplateScope& scope, std::string* ou
 }  // namespace
 
 absl::StatusOr<ServiceTemplate> ServiceTemplate::Parse(const std::string& bytes) {
-  const std::string text = DecodeTextFile(bytes);
+  const absl::StatusOr<std::string> decoded = DecodeTextLines(bytes);
+  if (!decoded.ok()) return InvalidTemplate(std::string(decoded.status().message()));
+  const std::string& text = *decoded;
   SOTTO_RETURN_IF_ERROR(CheckLimits(text));
   Component root;
   SOTTO_RETURN_IF_ERROR(ParseTags(text, &root));

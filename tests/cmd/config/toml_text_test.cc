@@ -73,9 +73,8 @@ TEST(CleanToml, ReadsWhatEditorsSave) {
 }
 
 TEST(CleanToml, ReadsUtf16BeyondAscii) {
-  // "ö", a pair of units (U+1F600), and half of one.
-  EXPECT_EQ(CleanToml({"\xff\xfe\xf6\0\x3d\xd8\0\xde\x3d\xd8!\0", 12}).text,
-            "\xc3\xb6\xf0\x9f\x98\x80\xef\xbf\xbd!");
+  // "ö", and a pair of units (U+1F600).
+  EXPECT_EQ(CleanToml({"\xff\xfe\xf6\0\x3d\xd8\0\xde", 8}).text, "\xc3\xb6\xf0\x9f\x98\x80");
   EXPECT_EQ(CleanToml({"\xfe\xff\0\xf6\xd8\x3d\xde\0", 8}).text, "\xc3\xb6\xf0\x9f\x98\x80");
 }
 
@@ -98,7 +97,7 @@ TEST(CleanToml, NamesTheCauseAndItsPlace) {
        "f:2:22: byte 0xf6 is not valid UTF-8; convert the file from its encoding, such as "
        "Windows-1252, to UTF-8"},
       {Utf16(file.substr(0, 6), /*is_big_endian=*/false),
-       "f:1:2: NUL byte: the file is corrupt or UTF-16; save it as UTF-8"},
+       "f:1:1: the text is in UTF-16 without a byte-order mark; save it as UTF-8"},
       {Replaced(file, "gw-1",
                 std::string("gw\0"
                             "1",

@@ -63,7 +63,7 @@ TEST(MeantSecret, TakesAPasswordOutOfWhatWasSaved) {
   for (const bool big : {false, true}) {
     EXPECT_THAT(Meant(Utf16("café 1\r\n", big), SecretForm::kPassword), IsOkAndHolds(Eq("café 1")));
     EXPECT_THAT(Meant(Utf16("cafe 1\r\n", big, /*mark=*/false), SecretForm::kPassword),
-                IsOkAndHolds(Eq("cafe 1")));
+                HasCode("SECRET_ENCODING"));
   }
   EXPECT_THAT(Meant(std::string_view("\xff\xfe\x3d\xd8\x00\xde", 6), SecretForm::kPassword),
               IsOkAndHolds(Eq("\xf0\x9f\x98\x80")));
@@ -109,7 +109,7 @@ TEST(MeantSecret, TakesAKeyOutOfWhatWasSaved) {
   for (const std::string& typed :
        {key, key + "\n", key + "\r\n", key + " ", key + "\n\n", "  " + key + "\t\n", mark + key,
         "\"" + key + "\"\n", "“" + key + "”", key + "\xc2\xa0\n", Utf16(key + "\r\n", false),
-        Utf16(key, true), Utf16(key, false, false), key + "\r\n\x1a"}) {
+        Utf16(key, true), key + "\r\n\x1a"}) {
     EXPECT_THAT(Meant(typed, SecretForm::kBase64), IsOkAndHolds(Eq(key))) << typed;
   }
   EXPECT_THAT(Meant("\r\n", SecretForm::kBase64), IsOkAndHolds(Eq("")));
