@@ -64,19 +64,31 @@ absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation,
   }
 }
 
-// Asks the members again until the eviction has reached `goal`.
-absl::Status AwaitEviction(ClusterAdmin& admin, const std::string& name, EvictionStage goal,
-                           const CommandPoll& poll, EvictOutcome* outcome) {
+// Asks the members again until the eviction has reached `goal`. A slow member may reveal an
+// admission that the eviction misses, and the order is then repeated. Returns whether it was.
+absl::StatusOr<bool> AwaitEviction(ClusterAdmin& admin, const std::string& name, EvictionStage goal,
+                                   const CommandPoll& poll, EvictOutcome* outcome) {
+  bool was_repeated = false;
   while (true) {
     const auto [stage, waits_for] = JudgeEviction(*outcome);
-    if (stage >= goal) return absl::OkStatus();
+    if (stage >= goal) return was_repeated;
     if (!poll.Wait()) {
       return CodedError(
           absl::StatusCode::kDeadlineExceeded, codes::kEvictionUnconfirmed,
           absl::StrCat(NameList(waits_for), " did not confirm the eviction of ", name));
     }
-    *outcome = admin.Evict({.name = name, .check = true}).value_or(*outcome);
+    const bool repeats = outcome->uncovered_unix_ms != 0;
+    *outcome = admin.Evict({.name = name, .rekey = repeats, .check = !repeats}).value_or(*outcome);
+    was_repeated = was_repeated || repeats;
   }
+}
+
+absl::Status ReplaceKeyOf(KeyAdmin& keys, const std::string& evicted, const CommandPoll& poll) {
+  const absl::StatusOr<PrepareOutcome> key = keys.ReplaceKey({.actor = kLibraryActor});
+  const absl::Status status =
+      key.ok() ? AwaitGeneration(keys, key->generation, poll).status() : key.status();
+  if (status.ok()) return status;
+  return WithContext(status, evicted + " is evicted, but may know the key in use");
 }
 
 }  // namespace
@@ -92,12 +104,12 @@ absl::StatusOr<EvictOutcome> EvictAndWait(ClusterAdmin& admin, const std::string
                                           std::chrono::milliseconds timeout) {
   const CommandPoll poll(timeout);
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, admin.Evict({.name = name, .rekey = true}));
-  SOTTO_RETURN_IF_ERROR(AwaitEviction(admin, name, EvictionStage::kRevokingTokens, poll, &outcome));
-  const absl::StatusOr<PrepareOutcome> key = admin.keys().ReplaceKey({.actor = kLibraryActor});
-  const absl::Status status =
-      key.ok() ? AwaitGeneration(admin.keys(), key->generation, poll).status() : key.status();
-  if (!status.ok()) return WithContext(status, name + " is evicted, but may know the key in use");
-  SOTTO_RETURN_IF_ERROR(AwaitEviction(admin, name, EvictionStage::kDone, poll, &outcome));
+  SOTTO_RETURN_IF_ERROR(
+      AwaitEviction(admin, name, EvictionStage::kRevokingTokens, poll, &outcome).status());
+  SOTTO_RETURN_IF_ERROR(ReplaceKeyOf(admin.keys(), name, poll));
+  SOTTO_ASSIGN_OR_RETURN(const bool was_repeated,
+                         AwaitEviction(admin, name, EvictionStage::kDone, poll, &outcome));
+  if (was_repeated) SOTTO_RETURN_IF_ERROR(ReplaceKeyOf(admin.keys(), name, poll));
   return outcome;
 }
 

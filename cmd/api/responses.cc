@@ -165,7 +165,8 @@ SOTTO_MESSAGE(Eviction, "", SOTTO_FIELD(name), SOTTO_FIELD(refused_by), SOTTO_FI
               SOTTO_FIELD(earlier_release, kOptional), SOTTO_FIELD(was_issuer, kOptional),
               SOTTO_FIELD(has_store_access, kOptional), SOTTO_FIELD(admitted_hosts, kOptional),
               SOTTO_FIELD(admitted_hosts_truncated, kOptional),
-              SOTTO_FIELD(issuers_pending, kOptional), SOTTO_FIELD(warnings, kOmitIfEmpty));
+              SOTTO_FIELD(issuers_pending, kOptional), SOTTO_FIELD(issuers_down, kOmitIfEmpty),
+              SOTTO_FIELD(uncovered_unix_ms, kOmitIfEmpty), SOTTO_FIELD(warnings, kOmitIfEmpty));
 
 SOTTO_MESSAGE(KeyName, "", SOTTO_FIELD(generation), SOTTO_FIELD(id, 0, kKeyId));
 

@@ -397,6 +397,8 @@ struct Eviction {
   Strings admitted_hosts;
   bool admitted_hosts_truncated = false;
   Strings issuers_pending;
+  Strings issuers_down{};
+  int64_t uncovered_unix_ms = 0;
   Warnings warnings{};
   static const Type& Describe();
 };

@@ -56,6 +56,7 @@ class TokenDesk {
   absl::StatusOr<PemPair> HostKey(const std::string& id);
 
   Invitations& invitations() { return invitations_; }
+  const std::string& state_dir() const { return state_dir_; }
 
  private:
   std::string CaKeyStamp() const;

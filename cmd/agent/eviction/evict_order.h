@@ -3,6 +3,7 @@
 #define SOTTO_CMD_AGENT_EVICTION_EVICT_ORDER_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,11 @@ struct EvictOutcome {
   std::vector<std::string> issuers_pending;  // issuers that have not confirmed revoking the tokens
   bool admitted_hosts_truncated = false;
   std::vector<HealthNote> warnings{};  // what the eviction costs, such as the voters' majority
+  // Issuers that are not live. The eviction can miss an admission that only they know.
+  std::vector<std::string> issuers_down{};
+  // Not 0: the eviction misses an admission of this date, so all live members are `unheard`.
+  // Repeat the order. A `line` must be signed for at least this time.
+  int64_t uncovered_unix_ms = 0;
 };
 
 }  // namespace sotto

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -65,8 +66,48 @@ int64_t UnseenAdmissionMarginMs(const AgentEnv& env, const std::string& name) {
   return std::ranges::any_of(issuers, is_other) ? kAdmissionMarginMs : 0;
 }
 
+// The name's latest admission by the member table, the record and the issuers' reports.
+int64_t KnownAdmissionMs(const AgentEnv& env, const Roster& roster, const std::string& name) {
+  const TrustStoreRef trust = env.Trust();
+  const ClusterRecord& record = trust->record();
+  int64_t known_ms = env.AdmittedMsOf(name);
+  if (HistoryOfName(record, name).has_successor) {
+    known_ms = std::max(known_ms, EarliestAdmissionMs(record, name));
+  }
+  for (const IssuerEntry& issuer : IssuerEntries(record)) {
+    if (issuer.name == name) known_ms = std::max(known_ms, issuer.admitted_ms);
+  }
+  for (const Roster::Newcomer& host : roster.Newcomers()) {
+    if (host.name == name) known_ms = std::max(known_ms, host.admitted_ms);
+  }
+  return known_ms;
+}
+
+// The date of an admission that the recorded eviction misses, or 0.
+int64_t UncoveredMs(const AgentEnv& env, const Roster& roster, const EvictOrder& order,
+                    const TokenRevocation& answers) {
+  // A check may come after a readmission.
+  const int64_t known_ms = order.check ? 0 : KnownAdmissionMs(env, roster, order.name);
+  const int64_t latest_ms = std::max(known_ms, answers.uncovered_ms);
+  return latest_ms > env.Trust()->evictions().UntilMs(order.name) ? latest_ms : 0;
+}
+
+std::vector<std::string> IssuersDown(const AgentEnv& env, const Roster& roster) {
+  std::set<std::string> names;
+  for (const IssuerEntry& issuer : PossibleIssuers(env.Trust()->record())) {
+    names.insert(issuer.name);
+  }
+  for (const std::string& name : roster.Gone()) names.erase(name);
+  const std::shared_ptr<const NodeView> view = env.View();
+  for (const MemberInfo& member : view->members) {
+    if (IsLiving(member.state)) names.erase(member.name);
+  }
+  return {names.begin(), names.end()};
+}
+
 absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyReconciler& keys,
-                                      const std::string& state_dir, const EvictOrder& order) {
+                                      const std::string& state_dir, const EvictOrder& order,
+                                      int64_t admitted_ms) {
   const TrustStoreRef trust = env.Trust();
   const ClusterRecord& record = trust->record();
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir, env.Tls().ca_pem));
@@ -76,10 +117,9 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyReconciler& keys,
   if (order.access_removed) {
     removal.has_store_access = false;
   } else {
-    SOTTO_ASSIGN_OR_RETURN(lines,
-                           issuer.Evict({trust->cluster(), CertificateRole::kNode, order.name},
-                                        env.AdmittedMsOf(order.name),
-                                        env.UnixMs() + UnseenAdmissionMarginMs(env, order.name)));
+    SOTTO_ASSIGN_OR_RETURN(
+        lines, issuer.Evict({trust->cluster(), CertificateRole::kNode, order.name}, admitted_ms,
+                            env.UnixMs() + UnseenAdmissionMarginMs(env, order.name)));
     removal.has_store_access = former.has_store_access || keys.SharesStoreWith(order.name);
   }
   Evictions signed_now;
@@ -98,7 +138,8 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyReconciler& keys,
 
 // The lines that the members must confirm.
 absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyReconciler& keys,
-                                     const std::string& state_dir, const EvictOrder& order) {
+                                     const std::string& state_dir, const EvictOrder& order,
+                                     int64_t admitted_ms) {
   const TrustStoreRef trust = env.Trust();
   const std::string eviction = trust->evictions().LineOf(order.name);
   const bool is_new = !order.check && !order.access_removed;
@@ -115,7 +156,7 @@ absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyReconciler& keys,
   SOTTO_RETURN_IF_ERROR(CheckClock(env));
   std::string lines = order.line;
   if (lines.empty()) {
-    SOTTO_ASSIGN_OR_RETURN(lines, SignLines(env, keys, state_dir, order));
+    SOTTO_ASSIGN_OR_RETURN(lines, SignLines(env, keys, state_dir, order, admitted_ms));
   } else if (!is_new) {
     lines = eviction + lines;
   }
@@ -126,9 +167,12 @@ absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyReconciler& keys,
   return lines;
 }
 
-absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyReconciler& keys,
-                                            const std::string& state_dir, const EvictOrder& order) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string lines, LinesFor(env, keys, state_dir, order));
+// An eviction that this node signs covers at least the admissions up to `admitted_ms`.
+absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, const Evictor::Parts& parts,
+                                            const EvictOrder& order, int64_t admitted_ms) {
+  KeyReconciler& keys = parts.keys;
+  SOTTO_ASSIGN_OR_RETURN(const std::string lines,
+                         LinesFor(env, keys, parts.state_dir, order, admitted_ms));
   SOTTO_ASSIGN_OR_RETURN(RecordSpread spread, env.SpreadRecord(lines, kConfirmWithin));
   EvictOutcome outcome;
   outcome.refused_by = std::move(spread.stored);
@@ -140,12 +184,33 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyReconciler& keys,
     return member.name != order.name && RunsEarlierRelease(member);
   });
   outcome.down = keys.DownHosts(*view);
+  outcome.issuers_down = IssuersDown(env, parts.roster);
   const TrustStoreRef trust = env.Trust();
   const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);
   outcome.has_store_access = removal && removal->has_store_access;
   const std::vector<std::string> issuers = EvictedIssuers(trust->record());
   outcome.was_issuer = std::binary_search(issuers.begin(), issuers.end(), order.name);
+  // If only the evicted host rejected this node, the key change needs the database back.
+  parts.guard.Update();
   return outcome;
+}
+
+// Adds what the members say about the host's tokens and admissions.
+void AskAboutHost(AgentEnv& env, const Roster& roster, const EvictOrder& order,
+                  EvictOutcome* outcome) {
+  const TokenRevocation tokens = AskTokenRevocation(env, order.name, std::chrono::seconds(1));
+  outcome->ended_invitations = tokens.tokens;
+  outcome->admitted_hosts = tokens.admitted;
+  outcome->admitted_hosts_truncated = tokens.admitted_omitted > 0;
+  outcome->issuers_pending = tokens.pending;
+  for (const auto& [issuer, code] : tokens.failed) outcome->issuers_pending.push_back(issuer);
+  outcome->uncovered_unix_ms = UncoveredMs(env, roster, order, tokens);
+  if (outcome->uncovered_unix_ms == 0) return;
+  // The members have stored the eviction, but it does not make them reject that host.
+  for (std::string& name : std::exchange(outcome->refused_by, {})) {
+    outcome->unheard.push_back(std::move(name));
+  }
+  std::ranges::sort(outcome->unheard);
 }
 
 // Returns whether the roster or the database knew the host.
@@ -207,20 +272,17 @@ absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
   const bool was_withheld = !parts_.keys.access().Lost().empty();
   // Notes the host's group token while its certificate is still known. A failure is reported below.
   parts_.tokens.Reconcile().IgnoreError();
-  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
-                         RecordEviction(env_, parts_.keys, parts_.state_dir, order));
-  // If only the evicted host rejected this node, the key change needs the database back.
-  parts_.guard.Update();
+  const int64_t known_ms = KnownAdmissionMs(env_, parts_.roster, order.name);
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, RecordEviction(env_, parts_, order, known_ms));
   // The key change that follows needs a repaired table.
   if (was_withheld) parts_.keys.AwaitRepair();
   if (order.access_removed) return outcome;
-  const TokenRevocation tokens = AskTokenRevocation(env_, order.name, std::chrono::seconds(1));
-  outcome.ended_invitations = tokens.tokens;
-  outcome.admitted_hosts = tokens.admitted;
-  outcome.admitted_hosts_truncated = tokens.admitted_omitted > 0;
-  outcome.issuers_pending = tokens.pending;
-  for (const auto& [issuer, code] : tokens.failed) outcome.issuers_pending.push_back(issuer);
+  AskAboutHost(env_, parts_.roster, order, &outcome);
   if (order.check) return outcome;
+  if (const int64_t later_ms = outcome.uncovered_unix_ms; later_ms != 0 && order.line.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(outcome, RecordEviction(env_, parts_, order, later_ms));
+    AskAboutHost(env_, parts_.roster, order, &outcome);
+  }
   // The eviction stands even if a step below fails, so a failure is only logged.
   const absl::Status forgotten = Forget(order.name);
   if (!forgotten.ok() && ErrorCode(forgotten) != codes::kMemberUnknown) {

@@ -36,6 +36,7 @@ class Evictor {
   Evictor(AgentEnv* env, Parts parts) : env_(*env), parts_(std::move(parts)) {}
 
   // Evicts a host, revokes its tokens and forgets it. `still_knows` is left to the caller.
+  // The eviction takes effect at once. It is then extended if a member knows a later admission.
   // FAILED_PRECONDITION NO_ISSUER: the order has no line, and this node cannot sign one;
   // MEMBER_IS_SELF. INVALID_ARGUMENT EVICTION_INVALID: no trusted CA signed the line, or it names
   // another host. RESOURCE_EXHAUSTED EVICTIONS_FULL. NOT_FOUND MEMBER_UNKNOWN: the order is about

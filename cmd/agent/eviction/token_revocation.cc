@@ -9,6 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "cmd/agent/enroll/last_admission.h"
+#include "crypto/pki/admission_entries.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 
@@ -16,11 +18,12 @@ namespace sotto {
 namespace {
 
 // The query is "NAME UNTIL_MS". The answers are "revoked TOKENS OMITTED NAME...", "failed CODE",
-// "pending" and "none".
+// "pending", "none" and "later CERTIFICATE". A sender counts an unknown answer as "pending".
 constexpr char kRevoked[] = "revoked";
 constexpr char kFailed[] = "failed";
 constexpr char kRevocationPending[] = "pending";
 constexpr char kNoIssuer[] = "none";
+constexpr std::string_view kLaterPrefix = "later ";
 // Leaves room in one datagram for the names of both nodes and a signature.
 constexpr size_t kNamesBytesMax = 700;
 
@@ -54,11 +57,36 @@ void AddAnswer(const std::string& member, const std::string& answer, TokenRevoca
   }
 }
 
+// Null if this node knows of no such host, or if the record says that the name was readmitted.
+CertificateRef UncoveredAdmission(const AgentEnv& env, const std::string& state_dir,
+                                  const std::string& name, int64_t until_ms) {
+  const NameHistory history = HistoryOfName(env.Trust()->record(), name);
+  if (history.has_successor && history.revoked_until_ms >= until_ms) return nullptr;
+  const CertificateRef last = LastAdmissionHere(env, state_dir, name);
+  return last != nullptr && AdmittedMs(*last) > until_ms ? last : nullptr;
+}
+
+int64_t LatestProvenMs(const TrustStore& trust, const std::string& name,
+                       const AgentEnv::Answers& answers) {
+  std::set<std::string_view> distinct;
+  for (const auto& [member, answer] : answers) {
+    if (!answer.starts_with(kLaterPrefix)) continue;
+    distinct.insert(std::string_view(answer).substr(kLaterPrefix.size()));
+  }
+  int64_t latest_ms = 0;
+  for (const std::string_view der : distinct) {
+    const CertificateRef certificate = ProvenAdmission(trust, name, der);
+    if (certificate != nullptr) latest_ms = std::max(latest_ms, AdmittedMs(*certificate));
+  }
+  return latest_ms;
+}
+
 }  // namespace
 
 TokenRevocation AskTokenRevocation(AgentEnv& env, const std::string& name,
                                    std::chrono::milliseconds timeout) {
-  const std::string body = absl::StrCat(name, " ", env.Trust()->evictions().UntilMs(name));
+  const int64_t until_ms = env.Trust()->evictions().UntilMs(name);
+  const std::string body = absl::StrCat(name, " ", until_ms);
   // If the query cannot be sent, every member counts as pending.
   const std::map<std::string, std::string> answers =
       env.AskAgents(kRevokeTokensTopic, body, {}, timeout)
@@ -72,18 +100,21 @@ TokenRevocation AskTokenRevocation(AgentEnv& env, const std::string& name,
   }
   const std::set<std::string> admitted(result.admitted.begin(), result.admitted.end());
   result.admitted.assign(admitted.begin(), admitted.end());
+  const int64_t latest_ms = LatestProvenMs(*env.Trust(), name, answers);
+  if (latest_ms > until_ms) result.uncovered_ms = latest_ms;
   return result;
 }
 
 std::string AnswerTokenRevocation(AgentEnv& env, TokenDesk& desk, const std::string& body) {
-  if (!desk.MayHaveTokens()) return kNoIssuer;
   const std::pair<std::string, std::string> words = absl::StrSplit(body, ' ');
   const std::string& name = words.first;
   int64_t until_ms = 0;
-  if (!absl::SimpleAtoi(words.second, &until_ms) || until_ms <= 0 ||
-      env.Trust()->evictions().UntilMs(name) < until_ms) {
-    return kRevocationPending;
+  if (!absl::SimpleAtoi(words.second, &until_ms) || until_ms <= 0) return kRevocationPending;
+  if (const CertificateRef later = UncoveredAdmission(env, desk.state_dir(), name, until_ms)) {
+    return std::string(kLaterPrefix) + later->der();
   }
+  if (!desk.MayHaveTokens()) return kNoIssuer;
+  if (env.Trust()->evictions().UntilMs(name) < until_ms) return kRevocationPending;
   const absl::StatusOr<RevokedTokens> revoked = desk.RevokeTokensOf(name);
   if (!revoked.ok()) return absl::StrCat(kFailed, " ", ErrorCode(revoked.status()));
   if (revoked->tokens > 0 || !revoked->admitted.empty()) {

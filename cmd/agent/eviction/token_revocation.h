@@ -2,12 +2,14 @@
 //
 // Issuers revoke the tokens by themselves when the eviction reaches their record. The query makes
 // them do it at once and reports the result. It can be repeated and gives the same tokens again.
+// A member that knows an admission which the eviction misses answers with that certificate instead.
 // Threads: AskTokenRevocation blocks; do not call it from a callback of the node.
 #ifndef SOTTO_CMD_AGENT_EVICTION_TOKEN_REVOCATION_H_
 #define SOTTO_CMD_AGENT_EVICTION_TOKEN_REVOCATION_H_
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <string>
 #include <string_view>
@@ -31,6 +33,8 @@ struct TokenRevocation {
   size_t tokens = 0;                  // revoked before their expiry, on all issuers
   std::vector<std::string> admitted;  // other hosts that joined with the evicted host's tokens
   size_t admitted_omitted = 0;        // further such hosts; each issuer logs them all
+  // The latest admission of the name that the eviction misses, or 0. Its witnesses are `pending`.
+  int64_t uncovered_ms = 0;
 };
 
 // Call it after the eviction of `name` is in this node's record. Takes `timeout` at most.

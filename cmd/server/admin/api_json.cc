@@ -325,6 +325,8 @@ std::string EvictJson(const Observer& observer, std::string_view name,
                   .admitted_hosts = outcome.admitted_hosts,
                   .admitted_hosts_truncated = outcome.admitted_hosts_truncated,
                   .issuers_pending = outcome.issuers_pending,
+                  .issuers_down = outcome.issuers_down,
+                  .uncovered_unix_ms = outcome.uncovered_unix_ms,
                   .warnings = ToApiWarnings(outcome.warnings)});
 }
 

@@ -127,6 +127,19 @@ TEST_F(Evict, WaitsForEveryMemberAndThenForTheNewKey) {
   EXPECT_FALSE(Posted("/v1/keys/replace")[0].at("leaked").as_bool());
 }
 
+TEST_F(Evict, RepeatsAnOrderThatMissesAnAdmissionAndNamesIssuersThatAreDown) {
+  AnswersKeyStatus(/*is_current=*/true);
+  Answers(R"({"name":"gw-3","refused_by":["gw-1"],"unheard":["gw-2"]})");
+  Answers(R"({"name":"gw-3","refused_by":[],"unheard":["gw-1","gw-2"],"uncovered_unix_ms":9})");
+  Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[],"issuers_down":["gw-4"]})");
+  const RunResult result = Run({"gw-3", "--yes", "--keep-key"});
+  EXPECT_EQ(result.exit, 0) << result.err;
+  EXPECT_THAT(result.err, HasSubstr("Issuers that are down: gw-4."));
+  const json::value order = json::parse(R"({"name":"gw-3","rekey":false})");
+  EXPECT_THAT(Posted("/v1/evict"),
+              ElementsAre(order, json::parse(R"({"name":"gw-3","check":true})"), order));
+}
+
 TEST_F(Evict, AMemberThatCannotSaveTheEvictionIsExit3) {
   AnswersKeyStatus(/*is_current=*/true);
   Answers(R"({"name":"gw-3","refused_by":["gw-1"],"unheard":["gw-2"],"unwritable":["gw-2"]})");

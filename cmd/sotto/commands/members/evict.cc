@@ -76,16 +76,17 @@ absl::Status Unknown(const std::string& name, const std::string& near) {
 }
 
 // The lines for the cluster record, signed with a CA directory that the operator keeps.
-absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& keys) {
+absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& keys,
+                                     int64_t admitted_ms) {
   Authority authority;
   SOTTO_RETURN_IF_ERROR(LoadAuthority(flags.ca_dir, &authority));
   SOTTO_ASSIGN_OR_RETURN(
       const CredentialsRef pair,
       Credentials::FromPem(authority.pem.certificate_pem, authority.pem.key_pem));
-  const int64_t now_ms = UnixMillis();
+  const int64_t until_ms = std::max(UnixMillis(), admitted_ms);
   std::string lines;
   if (!flags.access_removed) {
-    SOTTO_ASSIGN_OR_RETURN(lines, SignEviction(*pair, authority.cluster, flags.name, now_ms));
+    SOTTO_ASSIGN_OR_RETURN(lines, SignEviction(*pair, authority.cluster, flags.name, until_ms));
   }
   // An entry without an order would replace one that ordered a key change.
   if (!keys.security || flags.keep_key) return lines;
@@ -93,30 +94,32 @@ absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& k
   const bool shares_store =
       member != nullptr ? member->in_store : !keys.store.url.starts_with("sqlite:");
   // With --access-removed, the entry applies to whichever eviction of the name the members have.
-  const Removal removal{flags.name, flags.access_removed ? 1 : now_ms, now_ms,
+  const Removal removal{flags.name, flags.access_removed ? 1 : until_ms, until_ms,
                         shares_store && !flags.access_removed};
   RecordEntry entry = EntryFor(removal, ClusterRecord());
-  entry.version = now_ms;
+  entry.version = until_ms;
   SOTTO_ASSIGN_OR_RETURN(const std::string line, SignRecordEntry(*pair, authority.cluster, entry));
   return lines + line;
 }
 
+// `admitted_ms` is the date of an admission that the eviction must cover.
 absl::StatusOr<api::Response<api::Eviction>> Order(const ApiClient& client, const EvictFlags& flags,
-                                                   bool* can_check) {
+                                                   bool* can_check, int64_t admitted_ms = 0) {
   SOTTO_ASSIGN_OR_RETURN(const auto status, client.Call(api::kGetKeyStatus));
   const KeyStatus keys = ReadKeyStatus(status);
   *can_check = keys.security.has_value();
   api::EvictRequest body{.name = flags.name, .access_removed = flags.access_removed};
   if (*can_check) body.rekey = !flags.keep_key;
   if (!flags.ca_dir.empty()) {
-    SOTTO_ASSIGN_OR_RETURN(body.line, SignWith(flags, keys));
+    SOTTO_ASSIGN_OR_RETURN(body.line, SignWith(flags, keys, admitted_ms));
   }
   return client.Call(api::kPostEvict, body);
 }
 
-// Asks again until every live member has stored the eviction, or the time is up.
+// Asks again until every live member has stored the eviction, or the time is up. It repeats the
+// order if a member knows an admission that the eviction misses.
 api::Response<api::Eviction> AwaitMembers(Context& context, const ApiClient& client,
-                                          const std::string& name,
+                                          const EvictFlags& flags,
                                           api::Response<api::Eviction> envelope) {
   RealPause pause;
   const double deadline = pause.Now() + context.TimeoutOr(kTimeoutS);
@@ -126,7 +129,11 @@ api::Response<api::Eviction> AwaitMembers(Context& context, const ApiClient& cli
     const bool is_done =
         stage >= (round < 2 ? EvictionStage::kDone : EvictionStage::kEarlierRelease);
     if (is_done || !pause.Sleep(kCheckEveryS)) break;
-    auto again = client.Call(api::kPostEvict, {.name = name, .check = true});
+    const int64_t uncovered_ms = flags.access_removed ? 0 : envelope.data.uncovered_unix_ms;
+    bool can_check = true;
+    auto again = uncovered_ms != 0
+                     ? Order(client, flags, &can_check, uncovered_ms)
+                     : client.Call(api::kPostEvict, {.name = flags.name, .check = true});
     if (again.ok()) envelope = *std::move(again);
   }
   return envelope;
@@ -138,6 +145,11 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const api::Evicti
     if (!names.empty()) context.Note(before + JoinWords(names) + after);
   };
   note(data.down, "Down: ", ". A host that is down learns of the eviction when it reconnects.");
+  note(data.issuers_down, "Issuers that are down: ",
+       ". If one of them admitted " + name +
+           " while its clock was ahead, the eviction may miss that host. When they are back, run "
+           "`sotto evict " +
+           name + " --forgotten`.");
   note(data.earlier_release, "Running a release before 0.2.0: ",
        ". Such a member cannot report a key that it shared with " + name +
            " during a partition. If one is an issuer, run `sotto invite --end` on it to revoke its "
@@ -182,6 +194,10 @@ Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& dat
                   "upgrade the members that run a release before 0.2.0, or add the certificate to "
                   "their sync.tls.crl with `sotto certs revoke " +
                       flags.name + "`");
+  }
+  if (data.uncovered_unix_ms != 0) {
+    complaint.Add("why", flags.name + " was admitted with a date after that of the eviction");
+    return complaint.Add("do", "run `sotto evict " + flags.name + " --forgotten` again");
   }
   std::string state = "The eviction is recorded";
   if (is_automatic) {
@@ -252,7 +268,7 @@ absl::StatusOr<int> RunEvict(Context& context, const EvictFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(auto envelope, Order(client, flags, &can_check));
   const api::Warnings warnings = envelope.data.warnings;
   cost.Print(warnings);
-  if (can_check) envelope = AwaitMembers(context, client, flags.name, envelope);
+  if (can_check) envelope = AwaitMembers(context, client, flags, envelope);
   if (!warnings.empty()) envelope.json.at("data").as_object()["warnings"] = api::ToJson(warnings);
   envelope.json.at("data").as_object()["changed"] = true;  // a repeat also signs a new entry
   const api::Eviction& data = envelope.data;
