@@ -15,6 +15,7 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/enroll/last_admission.h"
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/stored_eviction.h"
@@ -147,6 +148,7 @@ void MakeAdmissions(AgentParts& parts) {
     for (auto* part : {&census.live, &census.dead, &census.left}) names.merge(*part);
     return names;
   };
+  options.remembers = [&parts](const std::string& name) { return parts.roster().Remembers(name); };
   options.is_member_rule_pending = [&parts] {
     return parts.member_rule && parts.member_rule->is_pending();
   };
@@ -399,6 +401,10 @@ void AgentParts::Begin() {
                             [this](const std::string&, const std::string& body) {
                               return AnswerTokenRevocation(*env, *tokens, body);
                             });
+  queries->RegisterDiskWork(
+      std::string(kLastAdmissionTopic), [this](const std::string&, const std::string& body) {
+        return AnswerLastAdmission(*env, roster(), config.node.state_dir, body);
+      });
   const auto on_leaving = [this](const std::string& from, const std::string&) {
     keys->probe().NoteLeaving(from);
     return std::string();

@@ -133,7 +133,8 @@ SOTTO_MESSAGE(InviteRequest, "", SOTTO_FIELD(uses, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(ephemeral_s, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(addresses, kOmitIfEmpty,
                           {.bytes_max = kContactBytesMax, .items_max = kTokenAddressesMax}),
-              SOTTO_FIELD(allow, kOmitIfEmpty), SOTTO_FIELD(strict, kOmitIfEmpty));
+              SOTTO_FIELD(allow, kOmitIfEmpty), SOTTO_FIELD(host_group, kOmitIfEmpty, kName),
+              SOTTO_FIELD(strict, kOmitIfEmpty));
 
 SOTTO_MESSAGE(GroupRuleRequest, "", SOTTO_FIELD(group, 0, kName), SOTTO_FIELD(allow, kOmitIfEmpty),
               SOTTO_FIELD(unlimited, kOmitIfEmpty), SOTTO_FIELD(strict, kOmitIfEmpty));

@@ -206,6 +206,7 @@ struct InviteRequest {
   std::optional<int64_t> ephemeral_s;
   Strings addresses;
   std::optional<std::string> allow{};
+  std::optional<std::string> host_group{};  // empty: the host is in no limited group
   bool strict = false;
   static const Type& Describe();
 };

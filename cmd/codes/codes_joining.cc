@@ -49,11 +49,12 @@ constexpr CodeInfo kJoiningPages[] = {
      "The CA key lets a host lift its own limit, and a limited host cannot vote.",
      "For a voter, name other voters with `sotto lock voters set`. For an issuer, delete the CA "
      "key from its state directory, then run `sotto ca rotate` on another issuer."},
-    {"GROUP_RULES_NOT_ENFORCED", "The rule of a limited group is not fully in force.",
-     "Releases before 0.4.0 accept everything from a limited host. Their issuers can drop a host's "
-     "group or the rules. A host that joined before its group's first rule needs a renewed "
-     "certificate.",
-     "Upgrade all members to 0.4.0 or later, and keep an issuer running. Set a missing rule with "
+    {"GROUP_RULES_NOT_ENFORCED",
+     "The rule of a limited group is not fully in force, or a join could lose it.",
+     "An issuer may not know a replaced host's group. A host that joined before its group's first "
+     "rule needs a renewed certificate. Releases before 0.4.0 ignore rules, and can drop them.",
+     "After a refused join, use the `sotto invite` command in the message. Otherwise upgrade all "
+     "members to 0.4.0 or later, and keep an issuer running. Set a missing rule with "
      "`sotto invite --group GROUP --no-token --allow RULE`. Evict a host that lost its group or "
      "does not renew."},
     {"GUEST_CUT", "The connection between the joining host and the inviting host was interrupted.",

@@ -34,6 +34,11 @@ RecordEntry ReplacementEntry(const ClusterRecord& record, const std::string& nam
   return {kReplacedKind, name, until_ms, absl::StrCat(EvictedUntilMs(record, name))};
 }
 
+int64_t ReplacedUntilMs(const ClusterRecord& record, std::string_view name) {
+  const RecordEntry* replaced = record.Find(kReplacedKind, name);
+  return replaced == nullptr ? 0 : replaced->version;
+}
+
 HostFate NameHistory::FateOf(int64_t admitted_ms) const {
   if (revoked_until_ms == 0) return HostFate::kUnaffected;
   if (admitted_ms > revoked_until_ms) return HostFate::kReadmitted;

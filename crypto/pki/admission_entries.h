@@ -26,6 +26,10 @@ int64_t EarliestAdmissionMs(const ClusterRecord& record, std::string_view name);
 RecordEntry ReplacementEntry(const ClusterRecord& record, const std::string& name,
                              int64_t until_ms);
 
+// Up to which admission time a later host has replaced the hosts of `name`. 0: never. Unlike
+// NameHistory::has_successor, this outlasts the eviction of that host.
+int64_t ReplacedUntilMs(const ClusterRecord& record, std::string_view name);
+
 // What became of the host that had a name.
 enum class HostFate : uint8_t {
   kUnaffected,  // no certificate with the name was revoked

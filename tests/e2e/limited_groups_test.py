@@ -8,6 +8,7 @@ import json
 import os
 import pwd
 import secrets
+import shutil
 import sys
 import unittest
 
@@ -60,6 +61,51 @@ class LimitedGroup(Fixture):
                            "--rejoin", "--dir", str(self.cluster.home("w")), *flags)
         self.cluster.start("w")
         self.cluster.wait_for_members()
+
+    def lose_the_issuer_and_the_worker(self):
+        """Makes b the issuer. It remembers the name w, but not the certificate."""
+        cluster = self.cluster
+        cluster.join("b", cluster.invite("a"))
+        cluster.wait_for_members()
+        cluster.run("a", "evict", "w", "--yes", "--keep-key")
+        for node in "wab":
+            cluster.kill(node)
+        cluster.start("b")
+        cluster.run("b", "--config", cluster.config("b"), "issuer", "add", "--recovery",
+                    "first.recovery")
+        cluster.run("b", "evict", "a", "--yes", "--keep-key", "--forgotten")
+
+    def expect_limit_at_b(self):
+        self.expect("b limits w", lambda: self.cluster.data(
+            "b", "members", "show", "w").get("allow") == RULE)
+
+    def test_an_issuer_that_never_knew_a_lost_worker_needs_its_group(self):
+        cluster = self.cluster
+        self.lose_the_issuer_and_the_worker()
+        shutil.rmtree(cluster.home("w"))
+        with self.assertRaisesRegex(Failure, "sotto invite w --host-group GROUP"):
+            cluster.join("w", cluster.invite("b", "w"))
+        self.assert_fails("b", "invite w --host-group wrokers", "INVITATION_INVALID")
+        cluster.join("w", cluster.invite("b", "w", "--host-group", "workers"))
+        self.expect_limit_at_b()
+        cluster.kill("w")
+        cluster.run("b", "evict", "w", "--yes", "--keep-key")
+        shutil.rmtree(cluster.home("w"))
+        with self.assertRaisesRegex(Failure, "w is in the limited group workers"):
+            cluster.join("w", cluster.invite("b", "w", "--no-group"))
+
+    def test_a_worker_tells_a_new_issuer_its_group_if_it_has_its_certificate(self):
+        cluster = self.cluster
+        self.lose_the_issuer_and_the_worker()
+        rejoin = ("join", cluster.invite("b", "w"), "--yes", "--no-start", "--dir", "w")
+        [certificate] = cluster.home("w").rglob("node.crt")
+        text = certificate.read_text()
+        certificate.write_text("")
+        self.assertRaisesRegex(Failure, "--host-group", cluster.local, "w", *rejoin)
+        certificate.write_text(text)
+        cluster.local("w", *rejoin)
+        cluster.start("w")
+        self.expect_limit_at_b()
 
     def test_the_worker_does_its_job_and_nothing_else(self):
         self.cluster.run("a", "lock", "voters", "set", "a")

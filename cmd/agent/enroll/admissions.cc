@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/agent_status.h"
 #include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/former_group.h"
 #include "cmd/agent/enroll/group_tokens.h"
 #include "cmd/agent/enroll/invitations.h"
 #include "cmd/agent/enroll/invite.pb.h"
@@ -174,6 +175,7 @@ struct Admissions::Applicant {
   Invitations::Guest guest;
   std::string key, previous_key;  // public keys; the second is empty unless it was proved
   std::string limited_group;      // as the host claims
+  bool has_files = false;         // it has its former key and certificate, so its claim is complete
   Invitations::Grant grant;
   GroupMark mark;                     // for the certificate
   std::optional<JoinRole> preshared;  // the role, if the token is pre-shared
@@ -320,15 +322,31 @@ absl::Status Admissions::CheckNameCase(const std::string& name) const {
   return absl::OkStatus();
 }
 
+absl::StatusOr<GroupMark> Admissions::InheritedMark(const Applicant& applicant) {
+  const std::string& name = applicant.guest.name;
+  const Invitations::Grant& grant = applicant.grant;
+  FormerHost former{name, grant.host_group, grant.report.certificate};
+  SOTTO_ASSIGN_OR_RETURN(former.mark,
+                         invitations_.LastMarkOf(name, {applicant.in_use, applicant.last_issued},
+                                                 &former.admitted_ms));
+  if (!grant.is_for_name) return former.mark;
+  // The first attempt of an interrupted join has passed the check, and may have revoked the name.
+  const bool is_retry = grant.former && grant.former->key_hash == applicant.guest.key_hash;
+  former.needs_group = !applicant.has_files && !is_retry;
+  const std::shared_ptr<const NodeView> view = env_.View();
+  former.is_remembered = grant.report.is_remembered ||
+                         std::ranges::count(view->members, name, &MemberInfo::name) > 0 ||
+                         (options_.remembers && options_.remembers(name));
+  return MarkOfFormerHost(former, env_.Trust()->record());
+}
+
 // A limited host stays in its group when it rejoins or is replaced with a token that has no group.
 absl::StatusOr<GroupMark> Admissions::MarkFor(const Applicant& applicant) {
   GroupMark mark = applicant.grant.mark;
   const bool inherits =
       mark.group.empty() && (applicant.grant.is_for_name || !applicant.previous_key.empty());
   if (inherits) {
-    SOTTO_ASSIGN_OR_RETURN(
-        mark,
-        invitations_.LastMarkOf(applicant.guest.name, {applicant.in_use, applicant.last_issued}));
+    SOTTO_ASSIGN_OR_RETURN(mark, InheritedMark(applicant));
   }
   const TrustStoreRef trust = env_.Trust();
   const bool has_had_rule = mark.is_limited || FindGroupEntry(trust->record(), mark.group);
@@ -396,6 +414,7 @@ absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::Joi
   }
   applicant.guest.reuses_name = applicant.reuse.is_own;
   applicant.limited_group = request.limited_group();
+  applicant.has_files = !applicant.previous_key.empty() && !request.lacks_certificate();
   SOTTO_ASSIGN_OR_RETURN(applicant.mark, MarkFor(applicant));
   SOTTO_RETURN_IF_ERROR(
       invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status());
@@ -446,10 +465,12 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
   const CertificateRef last = before.LastIssued(member.name);
   const TrustStoreRef trust = env_.Trust();
   const bool is_repeat = HasKey(last, applicant.key);
-  const int64_t until_ms = is_repeat || !may_replace
-                               ? 0
-                               : ReplacementUntilMs(trust->record(), member.name,
-                                                    {last, applicant.in_use}, env_.UnixMs());
+  const int64_t until_ms =
+      is_repeat || !may_replace
+          ? 0
+          : ReplacementUntilMs(trust->record(), member.name,
+                               {last, applicant.in_use, applicant.grant.report.certificate},
+                               env_.UnixMs());
   const int64_t revoked_ms = std::max(until_ms, SupersededUntilMs(trust->record(), member.name));
   applicant.guest.admitted_ms = is_repeat
                                     ? AdmittedMs(*last)

@@ -43,6 +43,8 @@ class Admissions final : public JoinHandler {
     std::function<std::set<std::string>()> known_hosts = nullptr;
     // MemberRuleOption::is_pending. May be null.
     std::function<bool()> is_member_rule_pending = nullptr;
+    // Roster::Remembers. May be null.
+    std::function<bool(const std::string& name)> remembers = nullptr;
   };
   Admissions(AgentEnv* env, TokenDesk* desk, Options options)
       : env_(*env), desk_(*desk), options_(std::move(options)) {}
@@ -70,6 +72,7 @@ class Admissions final : public JoinHandler {
   void NoteAdmission(const std::string& name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<int64_t> AdmittedAgoMs(const std::string& name) const;
   absl::StatusOr<Issuer> OpenIssuer() const;
+  absl::StatusOr<GroupMark> InheritedMark(const Applicant& applicant);
   absl::StatusOr<GroupMark> MarkFor(const Applicant& applicant);
   absl::Status Announce(const std::string& name, const Certificate& certificate) const;
 

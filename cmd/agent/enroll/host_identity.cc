@@ -294,10 +294,11 @@ absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bo
                              "replaced, add --new-ca"));
 }
 
-std::string LimitedGroupOf(const AgentConfig& config) {
+std::optional<std::string> LimitedGroupOf(const AgentConfig& config) {
   // A renewal keeps the group, so the configured certificate is enough.
   const auto own = Certificate::FromPem(ReadPemSource(config.tls.cert).value_or(""));
-  return own.ok() && IsLimitedHost(OwnRecord(config), **own) ? MemberGroupOf(**own).name : "";
+  if (!own.ok()) return std::nullopt;
+  return IsLimitedHost(OwnRecord(config), **own) ? MemberGroupOf(**own).name : "";
 }
 
 absl::Status CheckLimitsKept(const AgentConfig& config, const Joined& offer) {
@@ -314,7 +315,7 @@ absl::Status CheckLimitsKept(const AgentConfig& config, const Joined& offer) {
         "Run `sotto ca rotate --compromised` on an unlimited host with 0.4.0 or later, and rejoin "
         "the others there. Or upgrade the issuer, and set the rules again.");
   }
-  const std::string group = LimitedGroupOf(config);
+  const std::string group = LimitedGroupOf(config).value_or("");
   if (group.empty() || offer.is_for_group) return absl::OkStatus();
   const GroupEntry theirs = FindGroupEntry(offered, group).value_or(GroupEntry());
   const GroupEntry ours = FindGroupEntry(own, group).value_or(GroupEntry());

@@ -6,6 +6,7 @@
 #define SOTTO_CMD_AGENT_ENROLL_HOST_IDENTITY_H_
 
 #include <chrono>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -63,7 +64,8 @@ bool HasValidCertificate(const AgentConfig& config, const Joined* offer = nullpt
 absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bool accept_new_ca);
 
 // The node's group if its files say that it is limited, and otherwise empty.
-std::string LimitedGroupOf(const AgentConfig& config);
+// Null if the host has no readable certificate.
+std::optional<std::string> LimitedGroupOf(const AgentConfig& config);
 
 // FAILED_PRECONDITION GROUP_RULES_NOT_ENFORCED: `offer` is from an earlier release, which would
 // drop this host's limited group or has dropped the cluster's rules.

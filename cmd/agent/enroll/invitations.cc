@@ -11,6 +11,7 @@
 #include "crypto/pki/limited_groups.h"
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -332,7 +333,7 @@ std::string StateOf(const invite::Invitation& invitation, int64_t now_unix_s) {
   return IsUsedUp(invitation) ? "used_up" : "valid";
 }
 
-TokenInfo InfoOf(const invite::Invitation& one, int64_t now_unix_s) {
+TokenInfo TokenInfoOf(const invite::Invitation& one, int64_t now_unix_s) {
   TokenInfo token;
   token.id = TokenIdOfHash(one.secret_hash());
   token.group = DecodeGroup(one.group()).name;
@@ -356,7 +357,7 @@ std::optional<Invitations::Restored> Invitations::Restore(std::string_view file,
   if (!DecodeBook(file, &book)) return std::nullopt;
   Restored restored;
   for (invite::Invitation& one : *book.mutable_invitations()) {
-    const TokenInfo token = InfoOf(one, now_unix_s);
+    const TokenInfo token = TokenInfoOf(one, now_unix_s);
     if (token.state == "valid") {
       (one.group().empty() ? restored.revoked : restored.group_tokens).push_back(token);
     }
@@ -369,7 +370,7 @@ std::optional<Invitations::Restored> Invitations::Restore(std::string_view file,
 
 absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
                                              std::vector<Endpoint> addresses, int64_t now_unix_s,
-                                             int64_t created_unix_ms) {
+                                             int64_t created_unix_ms, const NameReport& report) {
   if (params.uses < 1 || params.uses > kUsesMax || params.valid_s < 1 ||
       (addresses.empty() && params.addresses.empty()) ||
       (!params.name.empty() && !IsValidMemberName(params.name))) {
@@ -402,6 +403,10 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
   made->set_ends_unix_s(now_unix_s + params.valid_s);
   made->set_uses(params.uses);
   made->set_name(params.name);
+  if (report.certificate != nullptr) made->set_former_certificate(report.certificate->der());
+  made->set_is_name_remembered(report.is_remembered);
+  made->set_states_host_group(params.host_group.has_value());
+  made->set_host_group(params.host_group.value_or(""));
   SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
   return token;
 }
@@ -436,7 +441,7 @@ absl::StatusOr<std::vector<TokenInfo>> Invitations::List(int64_t now_unix_s) {
   SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(directory_));
   std::vector<TokenInfo> tokens;
   for (const invite::Invitation& one : book.invitations()) {
-    tokens.push_back(InfoOf(one, now_unix_s));
+    tokens.push_back(TokenInfoOf(one, now_unix_s));
   }
   std::ranges::stable_sort(tokens, {}, &TokenInfo::created_unix_s);
   return tokens;
@@ -492,6 +497,11 @@ absl::StatusOr<Invitations::Grant> Invitations::Inspect(std::string_view secret,
   grant.is_revocable_elsewhere =
       grant.is_for_name || !found->group().empty() || found->guests_size() > 0;
   grant.created_unix_ms = CreatedMs(*found);
+  if (const std::string& der = found->former_certificate(); !der.empty()) {
+    grant.report.certificate = Certificate::FromDer(internal::BytesOf(der)).value_or(nullptr);
+  }
+  grant.report.is_remembered = found->is_name_remembered();
+  if (found->states_host_group()) grant.host_group = found->host_group();
   grant.knows_evicted_host = EvictedHostsUsedOtherTokens(book, *found, guest.name);
   for (const invite::Invitation& one : book.invitations()) {
     if (!ShareNames(one, *found)) continue;
@@ -561,7 +571,8 @@ absl::StatusOr<std::map<std::string, Invitations::GroupCopy>> Invitations::Group
 }
 
 absl::StatusOr<GroupMark> Invitations::LastMarkOf(const std::string& name,
-                                                  const std::vector<CertificateRef>& known) {
+                                                  const std::vector<CertificateRef>& known,
+                                                  int64_t* admitted_ms) {
   GroupMark mark;
   int64_t newest_ms = -1;
   for (const CertificateRef& certificate : known) {
@@ -580,6 +591,7 @@ absl::StatusOr<GroupMark> Invitations::LastMarkOf(const std::string& name,
       mark = MarkOfToken(one);
     }
   }
+  if (admitted_ms != nullptr) *admitted_ms = newest_ms;
   return mark;
 }
 

@@ -52,6 +52,12 @@ struct RevokedTokens {
   std::vector<std::string> admitted;  // other hosts that joined with the evicted host's tokens
 };
 
+// What the live members know about the former host of a name.
+struct NameReport {
+  CertificateRef certificate;  // the latest one; may be null
+  bool is_remembered = false;  // a member knows that a host has had the name
+};
+
 class Invitations {
  public:
   static constexpr size_t kOpenMax = 100;
@@ -73,8 +79,10 @@ class Invitations {
   // Creates a token that points to this issuer at `addresses`. INVALID_ARGUMENT INVITATION_INVALID;
   // RESOURCE_EXHAUSTED INVITATIONS_FULL; codes of AtomicWrite.
   // Evictions up to `created_unix_ms` (0: now) do not revoke a token for a name.
+  // `report` is about that name.
   absl::StatusOr<InviteToken> Add(const InviteParams& params, std::vector<Endpoint> addresses,
-                                  int64_t now_unix_s, int64_t created_unix_ms = 0);
+                                  int64_t now_unix_s, int64_t created_unix_ms = 0,
+                                  const NameReport& report = {});
 
   // Revokes all unexpired tokens and returns their number.
   absl::StatusOr<size_t> EndAll(int64_t now_unix_s);
@@ -105,6 +113,8 @@ class Invitations {
     int64_t created_unix_ms = 0;
     bool knows_evicted_host = false;  // an evicted host of this name used one of the stored tokens
     std::optional<Guest> former;  // the last host of this name that the token or its group admitted
+    NameReport report;            // as given to Add
+    std::optional<std::string> host_group;  // as in InviteParams
   };
   // The codes of Check, except NAME_TAKEN.
   absl::StatusOr<Grant> Inspect(std::string_view secret, Guest guest, int64_t now_unix_s);
@@ -137,8 +147,10 @@ class Invitations {
   // By token id.
   absl::StatusOr<std::map<std::string, GroupCopy>> GroupCopies();
   // The mark of the name's latest host, from the group tokens and the non-null ones of `known`.
+  // `admitted_ms` receives that host's admission time, or -1 if there is no such host.
   absl::StatusOr<GroupMark> LastMarkOf(const std::string& name,
-                                       const std::vector<CertificateRef>& known);
+                                       const std::vector<CertificateRef>& known,
+                                       int64_t* admitted_ms = nullptr);
 
   // Changes whenever the file does; empty if there is none. It does not wait for a write.
   std::string Stamp() const;

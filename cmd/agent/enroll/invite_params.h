@@ -3,6 +3,7 @@
 #define SOTTO_CMD_AGENT_ENROLL_INVITE_PARAMS_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,9 @@ struct InviteParams {
   // Sets the rule for all hosts of `group`, such as "service:web,lock:web-*" or "none".
   // Empty: the group keeps its current rule, if it has one.
   std::string allow = {};
+  // With `name`: the limited group of the host that has had the name, or "" if it is in none. An
+  // issuer that cannot find that out needs it to replace the host. It changes no rule.
+  std::optional<std::string> host_group = {};
 };
 
 }  // namespace sotto

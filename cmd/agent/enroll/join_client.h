@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,7 +44,7 @@ struct JoinOptions {
   // while the members still see the host as alive.
   std::string_view previous_key_pem = {};
   // From LimitedGroupOf. An issuer that does not know the host keeps it in this group.
-  std::string limited_group = {};
+  std::optional<std::string> limited_group = "";
 };
 
 // Tries the token's addresses in turn. Store `key_pem` first, so that the request can be repeated

@@ -138,7 +138,8 @@ absl::StatusOr<invite::JoinAnswer> ExchangeOnce(int fd, const InviteToken& token
   SOTTO_ASSIGN_OR_RETURN(*request.mutable_certificate_request(),
                          CreateCertificateRequest(key_pem, channel->session()));
   request.set_check_only(options.check_only);
-  request.set_limited_group(options.limited_group);
+  request.set_limited_group(options.limited_group.value_or(""));
+  request.set_lacks_certificate(!options.limited_group);
   request.set_takes_withheld_key(true);
   if (!options.previous_key_pem.empty()) {
     // A damaged key proves nothing, and the host can still rejoin without the proof.

@@ -1,6 +1,5 @@
 #include "cmd/agent/enroll/last_admission.h"
 
-#include <cstdint>
 #include <memory>
 #include <set>
 #include <utility>
@@ -9,6 +8,8 @@
 #include "cmd/agent/enroll/last_admission.pb.h"
 #include "crypto/pki/eviction.h"
 #include "crypto/pki/succession.h"
+#include "gossip/base/bytes.h"
+#include "gossip/node/member_limits.h"
 
 namespace sotto {
 namespace {
@@ -32,9 +33,7 @@ void KeepLaterAdmission(CertificateRef candidate, CertificateRef* last) {
 CertificateRef ProvenAdmission(const TrustStore& trust, const std::string& name,
                                std::string_view der) {
   if (der.empty()) return nullptr;
-  const CertificateRef certificate =
-      Certificate::FromDer({reinterpret_cast<const uint8_t*>(der.data()), der.size()})
-          .value_or(nullptr);
+  const CertificateRef certificate = Certificate::FromDer(internal::BytesOf(der)).value_or(nullptr);
   return certificate && ProvesAdmission(trust, name, *certificate) ? certificate : nullptr;
 }
 
@@ -52,30 +51,43 @@ CertificateRef LastAdmissionHere(const AgentEnv& env, const std::string& state_d
   return last;
 }
 
-CertificateRef AskLastAdmission(AgentEnv& env, const std::string& state_dir,
-                                const std::string& name) {
-  CertificateRef last = LastAdmissionHere(env, state_dir, name);
-  if (!IsValidMemberName(name) || IsAlone(*env.View())) return last;
+NameReport AskLastAdmission(AgentEnv& env, const std::string& state_dir, const std::string& name) {
+  NameReport report{LastAdmissionHere(env, state_dir, name)};
+  if (!IsValidMemberName(name) || IsAlone(*env.View())) return report;
   invite::LastAdmissionQuery query;
   query.set_name(name);
-  query.set_after_unix_ms(last == nullptr ? 0 : AdmittedMs(*last));
+  query.set_after_unix_ms(report.certificate == nullptr ? 0 : AdmittedMs(*report.certificate));
   const AgentEnv::Answers answers =
       env.AskAgents(kLastAdmissionTopic, query.SerializeAsString()).value_or(AgentEnv::Answers());
-  std::set<std::string_view> distinct;
-  for (const auto& [member, der] : answers) distinct.insert(der);
-  const TrustStoreRef trust = env.Trust();
-  for (const std::string_view der : distinct) {
-    KeepLaterAdmission(ProvenAdmission(*trust, name, der), &last);
+  const std::shared_ptr<const NodeView> view = env.View();
+  std::set<std::string> certificates;
+  for (const auto& [member, bytes] : answers) {
+    invite::LastAdmissionAnswer answer;
+    if (!answer.ParseFromString(bytes)) continue;
+    certificates.insert(answer.certificate());
+    // This claim has no proof, and a limited host must not obstruct the joins of new names.
+    if (answer.is_remembered() && !report.is_remembered) {
+      report.is_remembered = !MayBeLimited(*view, member);
+    }
   }
-  return last;
+  const TrustStoreRef trust = env.Trust();
+  for (const std::string& der : certificates) {
+    KeepLaterAdmission(ProvenAdmission(*trust, name, der), &report.certificate);
+  }
+  return report;
 }
 
-std::string AnswerLastAdmission(const AgentEnv& env, const std::string& state_dir,
-                                const std::string& body) {
+std::string AnswerLastAdmission(const AgentEnv& env, const Roster& roster,
+                                const std::string& state_dir, const std::string& body) {
   invite::LastAdmissionQuery query;
   if (!query.ParseFromString(body)) return {};
+  invite::LastAdmissionAnswer answer;
   const CertificateRef last = LastAdmissionHere(env, state_dir, query.name());
-  return last != nullptr && AdmittedMs(*last) > query.after_unix_ms() ? last->der() : "";
+  if (last != nullptr && AdmittedMs(*last) > query.after_unix_ms()) {
+    answer.set_certificate(last->der());
+  }
+  answer.set_is_remembered(roster.Remembers(query.name()));
+  return answer.SerializeAsString();
 }
 
 }  // namespace sotto

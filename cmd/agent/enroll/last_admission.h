@@ -10,6 +10,8 @@
 #include <string_view>
 
 #include "cmd/agent/agent_env.h"
+#include "cmd/agent/enroll/invitations.h"
+#include "cmd/agent/hosts/roster.h"
 #include "crypto/pki/certificate.h"
 
 namespace sotto {
@@ -26,12 +28,11 @@ CertificateRef LastAdmissionHere(const AgentEnv& env, const std::string& state_d
 
 // The same for all live members. It waits about a second for a member that does not answer, so do
 // not call it from a callback of the node.
-CertificateRef AskLastAdmission(AgentEnv& env, const std::string& state_dir,
-                                const std::string& name);
+NameReport AskLastAdmission(AgentEnv& env, const std::string& state_dir, const std::string& name);
 
 // The handler for kLastAdmissionTopic.
-std::string AnswerLastAdmission(const AgentEnv& env, const std::string& state_dir,
-                                const std::string& body);
+std::string AnswerLastAdmission(const AgentEnv& env, const Roster& roster,
+                                const std::string& state_dir, const std::string& body);
 
 }  // namespace sotto
 

@@ -11,7 +11,9 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/bootstrap.h"
+#include "cmd/agent/enroll/former_group.h"
 #include "cmd/agent/enroll/group_tokens.h"
+#include "cmd/agent/enroll/last_admission.h"
 #include "cmd/agent/enroll/name_reuse.h"
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/enroll/replacement.h"
@@ -115,13 +117,15 @@ absl::StatusOr<InviteToken> TokenDesk::Create(const InviteParams& params,
   SOTTO_RETURN_IF_ERROR(CheckMayAdmit());
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir_, env_.Tls().ca_pem));
   SOTTO_ASSIGN_OR_RETURN(InviteToken token, AddressedToken(env_, params));
+  SOTTO_RETURN_IF_ERROR(CheckHostGroup(params, env_.Trust()->record()));
   if (params.group.empty()) {
     if (params.ephemeral_s != 0)
       return InvalidToken("only a group token can admit ephemeral hosts");
+    const NameReport report = AskLastAdmission(env_, state_dir_, params.name);
     const int64_t created_ms =
         std::max(env_.UnixMs(), EarliestAdmissionMs(env_.Trust()->record(), params.name));
-    SOTTO_ASSIGN_OR_RETURN(InviteToken own,
-                           invitations_.Add(params, token.addresses, env_.UnixS(), created_ms));
+    SOTTO_ASSIGN_OR_RETURN(InviteToken own, invitations_.Add(params, token.addresses, env_.UnixS(),
+                                                             created_ms, report));
     own.dns_names = std::move(token.dns_names);
     return own;
   }

@@ -255,10 +255,7 @@ absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
   const bool is_alive =
       member != view->members.end() && (member->is_self || member->state == MemberState::kAlive);
   // A host that was reset is already forgotten, which must not fail the operator's command.
-  const Roster::Census census = parts_.roster.Get();
-  const bool is_known =
-      census.Knows(name) || census.gone.contains(name) || parts_.roster.VerdictOn(name).has_value();
-  absl::Status status = ForgetHost(env_, parts_, name, is_known);
+  absl::Status status = ForgetHost(env_, parts_, name, parts_.roster.Remembers(name));
   KnownHosts::Announced announced;
   if (!is_alive && IsValidMemberName(name)) announced = parts_.hosts.AnnounceForgotten(name);
   if (status.ok() || (announced.was_known && ErrorCode(status) == codes::kMemberUnknown)) {

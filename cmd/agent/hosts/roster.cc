@@ -389,6 +389,11 @@ bool Roster::IsGone(const std::string& name, const Host& host) const {
          (host.is_ephemeral && host.state != State::kLive);
 }
 
+bool Roster::Remembers(const std::string& name) const {
+  const Census census = Get();
+  return census.Knows(name) || census.gone.contains(name) || VerdictOn(name).has_value();
+}
+
 std::set<std::string> Roster::Gone() const {
   const std::lock_guard lock(mutex_);
   std::set<std::string> names = gone_;

@@ -123,6 +123,8 @@ class Roster {
   // Sorted. Only names with a revocation in the record are considered.
   std::vector<std::string> NamesWith(HostFate fate) const;
   Census Get() const;
+  // Whether a host has had this name, even if it no longer counts.
+  bool Remembers(const std::string& name) const;
   // Census::gone alone, which is much cheaper in a large cluster.
   std::set<std::string> Gone() const;
   // The hosts in `dead` and `left` of the census, sorted.

@@ -372,6 +372,7 @@ absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request) {
   params.addresses = request.addresses;
   if (request.allow == "") return api::BadRequest("\"allow\" is empty; \"none\" allows nothing");
   params.allow = request.allow.value_or("");
+  params.host_group = request.host_group;
   return params;
 }
 

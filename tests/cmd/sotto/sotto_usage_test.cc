@@ -68,6 +68,8 @@ TEST(Usage, NamesTheWrongWordAndTheNearestRightOne) {
       {{"invite", "--group", "web", "--valid", "1d", "--allow", ""}, "--allow"},
       {{"invite", "--group", "web", "--valid", "1d", "--allow", "web"}, "does not start with"},
       {{"invite", "--group", "web", "--valid", "1d", "--unlimited"}, "create no token"},
+      {{"invite", "--no-group"}, "need a NAME"},
+      {{"invite", "gw-2", "--no-group", "--host-group", "web"}, "only one of --host-group"},
       {{"invite", "--valid", "8d"}, "at most 7d"},
       {{"evict", "a", "b"}, "at most 1 argument; unexpected argument \"b\""},
       {{"join"}, "\"sotto join\" needs TOKEN|ADDR"},

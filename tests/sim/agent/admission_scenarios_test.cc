@@ -8,7 +8,7 @@
 
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/completion.h"
-#include "cmd/agent/enroll/last_admission.h"
+#include "cmd/agent/enroll/last_admission.pb.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/protocol/said.h"
 #include "tests/sim/agent/actions.h"
@@ -24,6 +24,9 @@ using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
 constexpr int64_t kAheadMs = 1'800'000;
+constexpr char kRefused[] = "GROUP_RULES_NOT_ENFORCED";
+
+InviteParams LimitedToken() { return {.group = "web", .allow = "service:web"}; }
 
 CertificateRef SignedBy(const Authority& ca, const std::string& name, int64_t admitted_ms) {
   const IssueRequest request{.identity = {kCluster, CertificateRole::kNode, name},
@@ -31,6 +34,12 @@ CertificateRef SignedBy(const Authority& ca, const std::string& name, int64_t ad
                              .not_after_unix_s = ca.certificates[0]->not_after_unix_s(),
                              .admitted_unix_ms = admitted_ms};
   return Certificate::FromPem(IssueCertificate(ca.pair, request).value().certificate_pem).value();
+}
+
+std::string LastAdmissionAnswer(const Certificate& certificate) {
+  invite::LastAdmissionAnswer answer;
+  answer.set_certificate(certificate.der());
+  return answer.SerializeAsString();
 }
 
 // `first_` admits the host "lost" while `second_` is down.
@@ -77,6 +86,24 @@ class UnknownHost : public ::testing::Test {
   EvictOutcome Evict() { return Order({.name = "lost", .rekey = true}); }
   EvictOutcome Check() { return Order({.name = "lost", .check = true}); }
   int64_t RevokedUntilMs() const { return second_.node->record().evictions().UntilMs("lost"); }
+  // The refusal's code, or the group that `second_` gives to a new host with the name.
+  std::string Replace(const InviteParams& params) {
+    const Token* token = Invite(world_, second_, params);
+    if (token == nullptr) return "no token";
+    const std::string result = TryToken(world_, second_, *token, params.name, ++world_.keys_used);
+    if (result != "admitted") return result;
+    const MemberGroup group =
+        MemberGroupOf(*Issuer::Open(second_.directory)->LastIssued(params.name));
+    return group.requires_rule ? group.name : "unlimited";
+  }
+  // Afterwards, no live member has the host's certificate.
+  void LoseFirstIssuer() {
+    Remove(world_, first_);
+    StartSecond();
+    Restart(second_);
+    Restart(db_);
+    world_.Wait(30'000);
+  }
   // Adds a member that confirms every record, and gives `answer_` to the agent's queries.
   void AddWitness() {
     world_.answer_for_crowd = [this](const std::string&, const QueryParams& query) {
@@ -133,9 +160,7 @@ TEST_F(UnknownHost, AnEvictionNamesAnIssuerThatIsDownAndCanBeRepeated) {
 TEST_F(UnknownHost, AnEvictionCoversAReadmissionThatOnlyTheRecordShows) {
   JoinAndCrash({}, kAheadMs);
   const Host& next = JoinAndCrash({.name = "lost"});
-  first_.node = nullptr;
-  Restart(db_);
-  StartSecond();
+  LoseFirstIssuer();
   Evict();
   EXPECT_TRUE(db_.node->Refuses(next));
 }
@@ -170,15 +195,93 @@ TEST_F(UnknownHost, AnAnswerWithoutProofNeitherExtendsNorBlocksAnEviction) {
   }
 }
 
+TEST_F(UnknownHost, AReplacementRevokesWhatOnlyAnotherMemberKnows) {
+  const Host& lost = JoinAndCrash({}, kAheadMs);
+  StartSecond();
+  EXPECT_EQ(Replace({.name = "lost"}), "unlimited");
+  EXPECT_TRUE(db_.node->Refuses(lost));
+}
+
+TEST_F(UnknownHost, AReplacementGetsTheGroupThatOnlyAnotherMemberKnows) {
+  JoinAndCrash(LimitedToken());
+  first_.node = nullptr;
+  StartSecond();
+  EXPECT_EQ(Replace({.name = "lost", .host_group = ""}), kRefused);
+  EXPECT_EQ(Replace({.name = "lost"}), "web");
+}
+
+TEST_F(UnknownHost, AReplacementOfAnUnknownGroupNeedsTheOperatorsWord) {
+  JoinAndCrash(LimitedToken());
+  LoseFirstIssuer();
+  EXPECT_EQ(Replace({.name = "lost"}), kRefused);
+  Evict();
+  EXPECT_EQ(Replace({.name = "lost"}), kRefused);
+  EXPECT_EQ(Replace({.name = "lost", .host_group = "wbe"}), "no token");
+  EXPECT_EQ(Replace({.host_group = "web"}), "no token");
+  EXPECT_EQ(Replace({.name = "lost", .host_group = "web"}), "web");
+  EXPECT_EQ(Replace({.name = "lost"}), "web");
+  EXPECT_EQ(FindGroupEntry(second_.node->record(), "web")->allow, LimitedToken().allow);
+}
+
+TEST_F(UnknownHost, ANewNameAnIssuerAndAHostWithoutAGroupAreUnlimited) {
+  ASSERT_NE(Invite(world_, first_, LimitedToken()), nullptr);
+  JoinAndCrash({});
+  LoseFirstIssuer();
+  EXPECT_EQ(Replace({.name = "lost"}), kRefused);
+  EXPECT_EQ(Replace({.name = "lost", .host_group = ""}), "unlimited");
+  EXPECT_EQ(Replace({.name = "new"}), "unlimited");
+  Order({.name = first_.name});
+  EXPECT_EQ(Replace({.name = first_.name}), "unlimited");
+}
+
+TEST_F(UnknownHost, ALaterCertificateWithoutTheGroupLiftsNoKnownLimit) {
+  JoinAndCrash(LimitedToken());
+  StartSecond();
+  ASSERT_EQ(Replace({.name = "lost"}), "web");
+  world_.Wait(10'000);
+  AddWitness();
+  answer_ = LastAdmissionAnswer(*SignedBy(ClusterAuthority(), "lost", world_.now_ms));
+  EXPECT_EQ(Replace({.name = "lost"}), "web");
+}
+
+TEST_F(UnknownHost, AClusterWithoutRulesAsksForNoGroup) {
+  JoinAndCrash({.group = "web"});
+  LoseFirstIssuer();
+  EXPECT_EQ(Replace({.name = "lost"}), "unlimited");
+}
+
+TEST_F(UnknownHost, AMemberCannotPassOffAnotherCertificateAsTheFormerHosts) {
+  JoinAndCrash(LimitedToken());
+  const CertificateRef older = SignedBy(ClusterAuthority(), "lost", 1);
+  JoinAndCrash({.name = "lost"});
+  LoseFirstIssuer();
+  AddWitness();
+  for (const CertificateRef& proof : {older, SignedBy(ForeignAuthority(), "lost", world_.now_ms),
+                                      SignedBy(ClusterAuthority(), "witness", world_.now_ms)}) {
+    answer_ = LastAdmissionAnswer(*proof);
+    EXPECT_EQ(Replace({.name = "lost"}), kRefused);
+  }
+}
+
+TEST_F(UnknownHost, AnyMemberCanSupplyTheFormerHostsCertificate) {
+  ASSERT_NE(Invite(world_, first_, LimitedToken()), nullptr);
+  StartSecond();
+  AddWitness();
+  const int64_t admitted_ms = world_.now_ms + kAheadMs;
+  answer_ = LastAdmissionAnswer(*SignedBy(ClusterAuthority(), "lost", admitted_ms));
+  EXPECT_EQ(Replace({.name = "lost"}), "unlimited");
+  EXPECT_EQ(RevokedUntilMs(), admitted_ms);
+}
+
 TEST(LastAdmission, TheLongestCertificateFitsIntoAnAnswer) {
   const std::string cluster(40, 'c'), name(kMemberNameBytesMax, 'n');
   const PemPair ca = CreateAuthority(cluster, SigningKeyKind::kP256, 1'000, 1'000).value();
-  const IssueRequest request{
-      .identity = {cluster, CertificateRole::kNode, name},
-      .not_before_unix_s = 1'100,
-      .not_after_unix_s = 1'200,
-      .admitted_unix_ms = 1,
-      .mark = {std::string(kLimitedGroupBytesMax, 'g'), std::string(16, 'f'), 86'400, true}};
+  const IssueRequest request{.identity = {cluster, CertificateRole::kNode, name},
+                             .not_before_unix_s = 1'100,
+                             .not_after_unix_s = 1'200,
+                             .admitted_unix_ms = 1,
+                             .mark = {std::string(kLimitedGroupBytesMax, 'g'), std::string(16, 'f'),
+                                      86'400, true, kStartMs}};
   const std::string pem = IssueCertificate(ca, request).value().certificate_pem;
   EXPECT_LE(("later " + Certificate::FromPem(pem).value()->der()).size(), kAnswerBytesMax);
 }

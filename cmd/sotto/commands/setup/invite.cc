@@ -29,12 +29,12 @@ namespace {
 constexpr int64_t kDayS = 86'400;
 
 struct InviteFlags {
-  std::string name, group, valid, revoke;
+  std::string name, group, valid, revoke, host_group;
   int64_t hosts = 0;  // 0: not given
   double ephemeral_s = 0;
   std::vector<std::string> addresses, allow;
   bool list = false, end = false, revoke_all = false;
-  bool rules = false, no_token = false, unlimited = false;
+  bool rules = false, no_token = false, unlimited = false, no_group = false;
 
   std::string Rule() const { return absl::StrJoin(allow, ","); }
 };
@@ -70,6 +70,7 @@ absl::StatusOr<api::InviteRequest> BodyOf(const InviteFlags& flags) {
     body.group = flags.group;
     if (!flags.allow.empty()) body.allow = flags.Rule();
   }
+  if (flags.no_group || !flags.host_group.empty()) body.host_group = flags.host_group;
   if (flags.ephemeral_s > 0) {
     if (flags.group.empty()) return InviteUsage("--ephemeral needs --group");
     body.ephemeral_s = static_cast<int64_t>(std::ceil(flags.ephemeral_s));
@@ -208,7 +209,15 @@ absl::Status CheckRuleFlags(const InviteFlags& flags) {
   return flags.unlimited ? absl::OkStatus() : CheckRuleOption("--allow", flags.Rule());
 }
 
+absl::Status CheckHostGroupFlags(const InviteFlags& flags) {
+  if (flags.host_group.empty() && !flags.no_group) return absl::OkStatus();
+  if (flags.name.empty()) return InviteUsage("--host-group and --no-group need a NAME");
+  if (flags.host_group.empty() == flags.no_group) return absl::OkStatus();
+  return InviteUsage("use only one of --host-group and --no-group");
+}
+
 absl::StatusOr<int> RunInvite(Context& context, const InviteFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckHostGroupFlags(flags));
   SOTTO_RETURN_IF_ERROR(CheckRuleFlags(flags));
   const bool revoke_all = flags.end || flags.revoke_all;
   const int actions = (flags.list ? 1 : 0) + (flags.rules ? 1 : 0) + (revoke_all ? 1 : 0) +
@@ -234,6 +243,9 @@ void AddInvite(Verb& root) {
   root.Sub("invite", "Create a token that lets a host join or rejoin the cluster")
       .Word("NAME", &flags->name, false,
             "Restrict the token to this node name; it can replace or rejoin an existing member")
+      .Text("--host-group", &flags->host_group, "GROUP",
+            "With NAME: the limited group of the replaced host")
+      .Switch("--no-group", &flags->no_group, "With NAME: the replaced host is in no limited group")
       .Number("--hosts", &flags->hosts, 1, 1'000, "N",
               "Number of hosts that can use the token (default: 1)")
       .Text("--valid", &flags->valid, "TIME",
@@ -241,7 +253,7 @@ void AddInvite(Verb& root) {
       .Text("--group", &flags->group, "GROUP",
             "Create an autoscaling token, for any number of hosts and any issuer")
       .Seconds("--ephemeral", &flags->ephemeral_s,
-               "With --group: forget a host this long after it dies or leaves, at most 1d")
+               "With --group: forget a dead or departed host after this, at most 1d")
       .ListOfWords(
           "--allow", &flags->allow, "RULE",
           "With --group: limit all its hosts to these names, such as service:web,lock:web-*")
@@ -249,7 +261,7 @@ void AddInvite(Verb& root) {
       .Switch("--unlimited", &flags->unlimited, "With --group: lift its limit, and create no token")
       .Switch("--rules", &flags->rules, "List the rules of the limited groups")
       .List("--issuer-address", &flags->addresses, "ADDR",
-            "DNS name or IP address where hosts find an issuer (default: the advertised address)")
+            "Where hosts find an issuer: a DNS name or IP (default: as advertised)")
       .Switch("--list", &flags->list, "List this issuer's tokens and all group tokens")
       .Text("--revoke", &flags->revoke, "ID", "Revoke one token")
       .Switch("--revoke-all", &flags->revoke_all,
