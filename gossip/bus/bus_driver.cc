@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/member_errors.h"
@@ -92,8 +93,14 @@ absl::Status CheckSend(std::string_view member, const std::optional<MemberInfo>&
         absl::StatusCode::kInvalidArgument, codes::kMessageTooLarge,
         absl::StrCat("the message is ", bytes, " bytes long; the limit is ", kMessageBytesMax));
   }
-  if (IsLiving(to->state)) return absl::OkStatus();
-  return SendStatus(bus::Outcome::kUnreachable, to->name, "the member is not alive");
+  if (!IsLiving(to->state)) {
+    return SendStatus(bus::Outcome::kUnreachable, to->name, "the member is not alive");
+  }
+  if ((to->claims->capabilities & kCapabilityBus) != 0) return absl::OkStatus();
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kMessageRefused,
+                      to->name +
+                          " cannot receive messages, because its version of sotto is no "
+                          "longer supported. Upgrade it");
 }
 
 absl::Status SendStatus(bus::Outcome outcome, const std::string& member, const std::string& why) {

@@ -1,7 +1,6 @@
 #include "gossip/network/stream_channel.h"
 
 #include <openssl/ssl.h>
-#include <poll.h>
 
 #include <algorithm>
 #include <array>
@@ -108,12 +107,6 @@ void StreamChannel::Arm(std::chrono::steady_clock::duration step) {
   });
 }
 
-void StreamChannel::AllowSteps(std::chrono::steady_clock::duration step) {
-  step_ = step;
-  if (watch_) watch_->ExpectInput(std::nullopt);
-  Arm(step);
-}
-
 absl::Status StreamChannel::Explain(std::string_view what, const error_code& ec) {
   const std::string action(what);
   if (HaveSegmentsStalled()) {
@@ -163,7 +156,7 @@ awaitable<absl::Status> StreamChannel::WritePreamble(std::string bytes) {
   if (fork_.InChild()) co_return fork_.Check();
   const auto self = shared_from_this();
   SOTTO_CHECK(bytes.size() <= kPreambleBytesMax);
-  Arm(step_);
+  Arm(kStepTimeout);
   std::string out;
   PutU32(static_cast<uint32_t>(bytes.size()), out);
   out += bytes;
@@ -175,7 +168,7 @@ awaitable<absl::Status> StreamChannel::WritePreamble(std::string bytes) {
 
 awaitable<absl::StatusOr<std::string>> StreamChannel::ReadPreamble() {
   const auto self = shared_from_this();
-  Arm(step_);
+  Arm(kStepTimeout);
   std::array<uint8_t, 4> header;
   absl::Status status = co_await ReadExactly(header.data(), header.size());
   if (!status.ok()) co_return status;
@@ -218,7 +211,7 @@ awaitable<absl::Status> StreamChannel::Write(std::string message) {
     const size_t frame_size = out.size() - 2;
     out[0] = static_cast<char>(frame_size >> 8);
     out[1] = static_cast<char>(frame_size);
-    Arm(step_);
+    Arm(kStepTimeout);
     error_code ec;
     co_await asio::async_write(stream_, asio::buffer(out), redirect_error(use_awaitable, ec));
     if (ec) co_return Explain("writing", ec);
@@ -228,7 +221,7 @@ awaitable<absl::Status> StreamChannel::Write(std::string message) {
 }
 
 awaitable<absl::Status> StreamChannel::ReadFrame() {
-  Arm(step_);
+  Arm(kStepTimeout);
   std::array<uint8_t, 2> header;
   absl::Status status = co_await ReadExactly(header.data(), header.size());
   if (!status.ok()) co_return status;
@@ -277,8 +270,7 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
         co_return message;
       }
     }
-    // With another step time, the peer is waiting for an application.
-    if (watch_ && step_ == kStepTimeout) watch_->ExpectInput(kFrameExpectedWithin);
+    if (watch_) watch_->ExpectInput(kFrameExpectedWithin);
     const absl::Status status = co_await ReadFrame();
     if (watch_) watch_->ExpectInput(std::nullopt);
     if (!status.ok()) co_return status;
@@ -291,11 +283,6 @@ awaitable<void> StreamChannel::AwaitInput(std::chrono::milliseconds timeout) {
   error_code ignored;
   co_await stream_.lowest_layer().async_wait(tcp::socket::wait_read,
                                              redirect_error(use_awaitable, ignored));
-}
-
-bool StreamChannel::HasInput() {
-  pollfd socket{stream_.lowest_layer().native_handle(), POLLIN, 0};
-  return ::poll(&socket, 1, 0) != 0;
 }
 
 bool StreamChannel::HasReceivedBytes() {

@@ -61,16 +61,11 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
 
   // The longest message that Read() takes; at first kStreamMessageBytesMax.
   void LimitMessages(size_t bytes) { message_bytes_max_ = bytes; }
-  size_t message_limit() const { return message_bytes_max_; }
-  // Lets each following step take so long, within the whole's timeout; the one under way too.
-  void AllowSteps(std::chrono::steady_clock::duration step);
   std::chrono::steady_clock::time_point whole_end() const { return whole_end_; }
 
   // Waits until the peer sends or closes, or until CancelWait(). The timeout closes the stream.
   boost::asio::awaitable<void> AwaitInput(std::chrono::milliseconds timeout);
   void CancelWait();
-  // Whether the socket has unread bytes or was closed by the peer. Does not wait.
-  bool HasInput();
   // Whether TLS has read anything from the peer.
   bool HasReceivedBytes();
 
@@ -119,7 +114,6 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   std::unique_ptr<StreamOpener> opener_;
   std::string received_;  // opened plaintext not yet taken
   size_t message_bytes_max_;
-  std::chrono::steady_clock::duration step_ = kStepTimeout;
   bool timed_out_ = false;
   DropReason last_drop_ = DropReason::kNone;
   uint64_t payload_sent_ = 0;

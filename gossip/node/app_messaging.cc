@@ -12,8 +12,6 @@
 #include "gossip/node/node_context.h"
 #include "gossip/node/stream/bus_streams.h"
 #include "gossip/node/stream/dialer.h"
-#include "gossip/node/stream/outboxes.h"
-#include "gossip/node/stream/session_parts.h"
 #include "gossip/protocol/said.h"
 
 namespace sotto {
@@ -52,16 +50,6 @@ StatementRef AliveOf(const Protocol& protocol, const MemberInfo& member) {
   return member.owner && member.owner->alive ? member.owner : nullptr;
 }
 
-absl::StatusOr<StreamTarget> LocateMember(const Protocol& protocol, const Dialer& dialer,
-                                          const std::string& member) {
-  const std::optional<MemberInfo> info = protocol.Find(member);
-  const StatementRef alive = info ? AliveOf(protocol, *info) : nullptr;
-  if (!alive || !IsLiving(info->state)) {
-    return absl::UnavailableError("the member is not alive");
-  }
-  return dialer.TargetOf(*alive);
-}
-
 }  // namespace
 
 // Shared with the queued datagrams, which keep the callback alive.
@@ -78,16 +66,11 @@ struct AppMessaging::PendingPing {
   bool is_tcp_finished = false;
 };
 
-AppMessaging::AppMessaging(const SessionParts& sessions, Dialer& dialer, BusStreams& bus,
+AppMessaging::AppMessaging(NodeContext& context, Dialer& dialer, BusStreams& bus,
                            const NodeOptions& options)
-    : context_(sessions.context),
+    : context_(context),
       dialer_(dialer),
       bus_(bus),
-      outboxes_(std::make_unique<Outboxes>(sessions,
-                                           [this](const std::string& member) {
-                                             return LocateMember(context_.protocol(), dialer_,
-                                                                 member);
-                                           })),
       datagrams_(new DatagramReceiver{options.on_datagram}),
       on_lease_datagram_(options.on_lease_datagram) {}
 
@@ -99,9 +82,6 @@ absl::Status AppMessaging::Send(std::string_view member, std::string payload,
   const std::optional<MemberInfo> info = context_.protocol().Find(member);
   SOTTO_RETURN_IF_ERROR(CheckSend(member, info, payload.size()));
   SOTTO_RETURN_IF_ERROR(context_.CheckOwnRule(Permission::kMessage, member));
-  if ((info->claims->capabilities & kCapabilityBus) == 0) {
-    return outboxes_->Send(std::string(member), std::move(payload), timeout, std::move(done));
-  }
   bus_.CheckOutbound(info->claims->boot_id);
   return bus_.driver().Send(*info, std::move(payload), timeout,
                             [this, done = std::move(done)](absl::Status status) {
@@ -190,7 +170,6 @@ void AppMessaging::Perform(const PingAnswered& action) {
 }
 
 void AppMessaging::Stop(const absl::Status& status) {
-  outboxes_->Stop(status);
   for (const auto& ping : std::exchange(pings_, {})) {
     ping->timer.cancel();
     std::exchange(ping->done, nullptr)(status);

@@ -22,15 +22,12 @@ namespace sotto {
 class BusStreams;
 class Dialer;
 class NodeContext;
-class Outboxes;
-struct SessionParts;
 
 class AppMessaging {
  public:
   using PingCallback = std::function<void(absl::StatusOr<PingResult>)>;
 
-  AppMessaging(const SessionParts& sessions, Dialer& dialer, BusStreams& bus,
-               const NodeOptions& options);
+  AppMessaging(NodeContext& context, Dialer& dialer, BusStreams& bus, const NodeOptions& options);
   ~AppMessaging();
 
   // An error means that the message was not queued. `done` is then not called.
@@ -56,7 +53,6 @@ class AppMessaging {
   NodeContext& context_;
   Dialer& dialer_;
   BusStreams& bus_;
-  const std::unique_ptr<Outboxes> outboxes_;
   const std::shared_ptr<DatagramReceiver> datagrams_;
   const decltype(NodeOptions::on_lease_datagram) on_lease_datagram_;
   std::vector<std::shared_ptr<PendingPing>> pings_;

@@ -123,7 +123,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       bus(sessions, dialer, joiner, events, options, resources.lock),
       listener(sessions, bus, query_streams, options),
       datagrams(context, *transport, cipher, signer, keys, rtt, dialer),
-      messaging(sessions, dialer, bus, options) {
+      messaging(context, dialer, bus, options) {
   trust.SetRulesListener([this] { bus.driver().OnRulesChanged(); });
 }
 

@@ -445,20 +445,6 @@ struct StreamChecker {
     return IsValidMemberName(m.name) ? absl::OkStatus()
                                      : Malformed("a message contains an invalid member name");
   }
-  absl::Status operator()(const AppMessage& m) const {
-    if (m.size > kMessageBytesMax || m.payload.size() > kMessageBytesMax) {
-      return TooLong("an application message exceeds the size limit");
-    }
-    const bool announced = m.payload.empty() && m.size > kMessageDirectBytesMax;
-    return announced || m.payload.size() == m.size
-               ? absl::OkStatus()
-               : Malformed("an application message does not have its declared size");
-  }
-  absl::Status operator()(const AppReceipt& m) const {
-    return m.verdict >= AppReceipt::Verdict::kGoOn && m.verdict <= AppReceipt::Verdict::kFailed
-               ? absl::OkStatus()
-               : Malformed("a message acknowledgement is invalid");
-  }
   absl::Status operator()(const EventIds& m) const {
     return m.ids.size() <= kSyncEventsMax ? absl::OkStatus()
                                           : TooLong("a message contains too many user events");
@@ -538,13 +524,6 @@ struct StreamEncoder {
   void operator()(const WantStatement& m) const { out->mutable_want_statement()->set_name(m.name); }
   void operator()(const StreamStatements& m) const {
     Fill(m.statements, out->mutable_statements());
-  }
-  void operator()(const AppMessage& m) const {
-    out->mutable_app_message()->set_size(m.size);
-    out->mutable_app_message()->set_payload(m.payload);
-  }
-  void operator()(const AppReceipt& m) const {
-    out->mutable_app_receipt()->set_verdict(static_cast<uint32_t>(m.verdict));
   }
   void operator()(const EventIds& m) const {
     out->mutable_event_ids()->mutable_ids()->Add(m.ids.begin(), m.ids.end());
@@ -659,14 +638,6 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
       return WantStatement{in.want_statement().name()};
     case wire::StreamMessage::kStatements:
       return StreamStatements{Take(in.mutable_statements()->mutable_items())};
-    case wire::StreamMessage::kAppMessage:
-      return AppMessage{in.app_message().size(),
-                        std::move(*in.mutable_app_message()->mutable_payload())};
-    case wire::StreamMessage::kAppReceipt:
-      if (in.app_receipt().verdict() > 255) {
-        return Malformed("a message acknowledgement is invalid");
-      }
-      return AppReceipt{static_cast<AppReceipt::Verdict>(in.app_receipt().verdict())};
     case wire::StreamMessage::kEventIds:
       return EventIds{{in.event_ids().ids().begin(), in.event_ids().ids().end()}};
     case wire::StreamMessage::kEventRows:

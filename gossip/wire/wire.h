@@ -61,9 +61,8 @@ inline constexpr size_t kSyncDeadNamesMax = 65'536;
 inline constexpr size_t kSyncEventsMax = UserEventStore::kEventsMax;
 inline constexpr size_t kStreamCertificatesMax = 1'024;  // asked for, or sent, in one message
 
-// What one application tells another. A larger one than kMessageDirectBytesMax is announced first.
+// What one application tells another.
 inline constexpr size_t kMessageBytesMax = 1024 * 1024;
-inline constexpr size_t kMessageDirectBytesMax = 16 * 1024;
 // What a stream's server reads before it has granted more: all requests fit.
 inline constexpr size_t kStreamRequestBytesMax = 64 * 1024;
 inline constexpr size_t kCoordinateFieldBytesMax = 24;
@@ -213,25 +212,6 @@ struct StreamStatements {
   friend bool operator==(const StreamStatements&, const StreamStatements&) = default;
 };
 
-// What one application tells another: at once if it is small; else first without the payload, which
-// follows the receipt kGoOn.
-struct AppMessage {
-  uint32_t size = 0;
-  std::string payload;
-  friend bool operator==(const AppMessage&, const AppMessage&) = default;
-};
-struct AppReceipt {
-  enum class Verdict : uint8_t {
-    kGoOn = 1,       // there is room for what was announced
-    kDelivered = 2,  // the application has taken it
-    kRefused = 3,    // this node takes no messages
-    kBusy = 4,       // too many wait here
-    kFailed = 5,     // the application was called and threw
-  };
-  Verdict verdict = Verdict::kRefused;
-  friend bool operator==(const AppReceipt&, const AppReceipt&) = default;
-};
-
 // "These user events I hold." The answer is EventRows.
 struct EventIds {
   std::vector<uint64_t> ids;
@@ -280,8 +260,8 @@ struct StreamAnswer {
 using StreamMessage =
     std::variant<SyncRequest, SyncEqual, SyncRows, SyncTombstones, SyncDone, WantCertificates,
                  CertificateBundle, StreamPing, StreamAck, StreamBusy, WantStatement,
-                 StreamStatements, AppMessage, AppReceipt, EventIds, EventRows, KeyHistoryMessage,
-                 StateRows, BusOpen, StreamQuery, StreamAnswer>;
+                 StreamStatements, EventIds, EventRows, KeyHistoryMessage, StateRows, BusOpen,
+                 StreamQuery, StreamAnswer>;
 
 // RESOURCE_EXHAUSTED MESSAGE_TOO_LONG: beyond a limit above.
 absl::StatusOr<std::string> EncodeStreamMessage(const StreamMessage& message);

@@ -15,8 +15,10 @@
 
 #include "crypto/frame/frame_codec.h"
 #include "crypto/pki/tls_context.h"
+#include "gossip/network/pipelined_channel.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/protocol/events/event_store.h"
+#include "gossip/wire/bus_codec.h"
 #include "gossip/wire/wire.h"
 #include "tests/gossip/node_fixture.h"
 
@@ -24,7 +26,6 @@ namespace sotto {
 namespace {
 
 namespace asio = boost::asio;
-using Verdict = AppReceipt::Verdict;
 
 // One stream of the attacker's, opened as an honest node would.
 class Stream {
@@ -40,10 +41,32 @@ class Stream {
   bool SayBytes(std::string bytes) { return Run(DoWrite(std::move(bytes))); }
   // The next message; nothing once the node has ended the stream.
   std::optional<StreamMessage> Hear() { return Run(DoRead()); }
-  std::optional<Verdict> HearReceipt() {
-    const std::optional<StreamMessage> message = Hear();
-    const auto* receipt = message ? std::get_if<AppReceipt>(&*message) : nullptr;
-    return receipt != nullptr ? std::optional<Verdict>(receipt->verdict) : std::nullopt;
+  // Turns the stream into a bus stream, and sends one message. Nothing: the stream has ended.
+  std::optional<bus::Outcome> SendOnBus(const std::string& payload) {
+    if (!Say(BusOpen{1}) || !Hear()) return std::nullopt;
+    std::optional<bus::Outcome> outcome;
+    absl::Status status;
+    const auto on_input = [&outcome](std::string_view bytes) {
+      std::vector<bus::Frame> frames;
+      const absl::StatusOr<size_t> consumed = bus::DecodeFrames(bytes, &frames);
+      for (const bus::Frame& frame : frames) {
+        if (const auto* receipt = std::get_if<bus::Receipt>(&frame)) outcome = receipt->outcome;
+      }
+      return consumed;
+    };
+    const auto pipe = std::make_shared<PipelinedChannel>(
+        channel_, PipelinedChannel::Handlers{on_input, [] {},
+                                             [&](const absl::Status& error) { status = error; }});
+    const bus::Frame message = bus::Message{1, std::make_shared<const std::string>(payload)};
+    std::string header;
+    const std::string_view data = bus::EncodeFrame(message, &header);
+    status = pipe->Start();
+    if (status.ok()) status = pipe->Append(header.append(data));
+    if (status.ok()) status = pipe->Flush();
+    io_.restart();
+    while (status.ok() && !outcome && io_.run_one() > 0) continue;
+    pipe->Close();
+    return outcome;
   }
   void Close() {
     if (channel_) channel_->Close();
@@ -139,48 +162,13 @@ class CertifiedSender : public NodeTest {
 };
 
 TEST_F(CertifiedSender, IsHeardUnderTheNameOfItsCertificate) {
-  auto stream = OpenStream();
-  ASSERT_TRUE(stream->Say(AppMessage{2, "hi"}));
-  EXPECT_EQ(Verdict::kDelivered, stream->HearReceipt());
+  EXPECT_EQ(bus::Outcome::kDelivered, OpenStream()->SendOnBus("hi"));
   EXPECT_EQ(1, from_others_);
   EXPECT_EQ(0, from_honest_);
 }
 
-TEST_F(CertifiedSender, PromisesOfBytesHoldNoMoreThanItsShare) {
-  std::vector<std::unique_ptr<Stream>> streams;
-  for (const Verdict verdict : {Verdict::kGoOn, Verdict::kGoOn, Verdict::kBusy, Verdict::kBusy}) {
-    streams.push_back(OpenStream());
-    ASSERT_TRUE(streams.back()->Say(AppMessage{kMessageBytesMax, ""}));
-    EXPECT_EQ(verdict, streams.back()->HearReceipt());
-  }
-  // While it is silent others are served; once its streams are gone, so are its places.
-  ASSERT_TRUE(honest_->Send("victim", "between", seconds(10)).ok());
-  from_honest_ = 0;
-  streams.clear();
-  auto stream = OpenStream();
-  EXPECT_TRUE(Eventually([&] {
-    EXPECT_TRUE(stream->Say(AppMessage{kMessageBytesMax, ""}));
-    const auto verdict = stream->HearReceipt();
-    EXPECT_TRUE(verdict.has_value());
-    return verdict == Verdict::kGoOn;
-  }));
-  EXPECT_EQ(0, from_others_);
-}
-
-TEST_F(CertifiedSender, APayloadOfAnotherSizeEndsTheStreamAndCallsNobody) {
-  for (const size_t size : {size_t{20'000}, size_t{999'999}}) {
-    auto stream = OpenStream();
-    ASSERT_TRUE(stream->Say(AppMessage{1'000'000, ""}));
-    ASSERT_EQ(Verdict::kGoOn, stream->HearReceipt());
-    ASSERT_TRUE(stream->Say(AppMessage{static_cast<uint32_t>(size), std::string(size, 'x')}));
-    EXPECT_FALSE(stream->Hear().has_value());
-  }
-  // More than was announced is not even read.
-  auto stream = OpenStream();
-  ASSERT_TRUE(stream->Say(AppMessage{20'000, ""}));
-  ASSERT_EQ(Verdict::kGoOn, stream->HearReceipt());
-  (void)stream->Say(AppMessage{kMessageBytesMax, std::string(kMessageBytesMax, 'x')});
-  EXPECT_FALSE(stream->Hear().has_value());
+TEST_F(CertifiedSender, AMessageOverTheLimitEndsTheStreamAndCallsNobody) {
+  EXPECT_EQ(std::nullopt, OpenStream()->SendOnBus(std::string(2 * kMessageBytesMax, 'x')));
   EXPECT_EQ(0, from_others_);
 }
 
@@ -189,9 +177,6 @@ TEST_F(CertifiedSender, ALongMessageWithoutAPlaceIsNotRead) {
   auto stream = OpenStream();
   (void)stream->SayBytes(std::string(kStreamRequestBytesMax + 1, '\x6a'));
   EXPECT_FALSE(stream->Hear().has_value());
-  auto direct = OpenStream();
-  (void)direct->Say(AppMessage{kMessageBytesMax, std::string(kMessageBytesMax, 'x')});
-  EXPECT_FALSE(direct->Hear().has_value());
   EXPECT_EQ(0, from_others_);
   EXPECT_TRUE(Eventually([&] { return victim_->Stats().sync_bytes_received == received; }));
 }
@@ -221,7 +206,7 @@ TEST_F(CertifiedSender, ATableGoesOutByIdsAndThenByWhatIsNamed) {
   const std::optional<StreamMessage> tombstones = stream->Hear();
   EXPECT_TRUE(tombstones && std::holds_alternative<SyncTombstones>(*tombstones));
 
-  // A node of the first release does not ask for ids.
+  // A request without `by_ids` gets the whole table.
   stream = OpenStream();
   ASSERT_TRUE(stream->Say(SyncRequest{{1, 2}, SyncReason::kHash}));
   const SyncRows whole = hear_rows(*stream);
@@ -271,16 +256,17 @@ TEST_F(CertifiedSender, AClockThatItClaimsMovesNoStarter) {
   EXPECT_EQ(std::get<EventRows>(*rows).clock, 0u);
 }
 
-TEST_F(CertifiedSender, AReceiptThatNobodyWaitsForEndsTheStream) {
+TEST_F(CertifiedSender, AMessageOutsideTheBusIsSkipped) {
   auto stream = OpenStream();
-  ASSERT_TRUE(stream->Say(AppReceipt{Verdict::kDelivered}));
-  EXPECT_FALSE(stream->Hear().has_value());
+  ASSERT_TRUE(stream->SayBytes("\x6a\x06\x08\x02\x12\x02hi"));  // the reserved field 13
+  ASSERT_TRUE(stream->Say(StreamPing{7}));
+  const std::optional<StreamMessage> answer = stream->Hear();
+  EXPECT_TRUE(answer && std::holds_alternative<StreamAck>(*answer));
+  EXPECT_EQ(0, from_others_);
 }
 
 TEST_F(CertifiedSender, WithTheVictimsOwnNameIsRefused) {
-  auto stream = OpenStream("victim");
-  ASSERT_TRUE(stream->Say(AppMessage{2, "hi"}));
-  EXPECT_EQ(Verdict::kRefused, stream->HearReceipt());
+  EXPECT_EQ(bus::Outcome::kRefused, OpenStream("victim")->SendOnBus("hi"));
   EXPECT_EQ(0, from_others_);
 }
 

@@ -77,11 +77,11 @@ constexpr bool kHasStreamDecision =
     kIsOneOfKinds<T, SyncRows, SyncTombstones, StreamStatements, EventRows, StateRows, StreamQuery,
                   StreamAnswer> ||
     // They need Permission::kMessage or Permission::kTopic.
-    kIsOneOfKinds<T, AppMessage, bus::Message, bus::BatchRef, bus::Interest> ||
+    kIsOneOfKinds<T, bus::Message, bus::BatchRef, bus::Interest> ||
     // They only read, acknowledge or carry certificates.
     kIsOneOfKinds<T, SyncRequest, SyncEqual, SyncDone, WantCertificates, CertificateBundle,
-                  StreamPing, StreamAck, StreamBusy, WantStatement, AppReceipt, EventIds, BusOpen,
-                  bus::Ack, bus::Receipt> ||
+                  StreamPing, StreamAck, StreamBusy, WantStatement, EventIds, BusOpen, bus::Ack,
+                  bus::Receipt> ||
     // The key protocol has no limits.
     kIsOneOfKinds<T, KeyHistoryMessage>;
 template <typename... Kinds>

@@ -52,7 +52,6 @@ BusStreams::BusStreams(const SessionParts& sessions, const Dialer& dialer, const
 
 void BusStreams::Stop() {
   driver_->Stop();
-  inbox_.Stop();
   timer_.cancel();
   // A stream keeps the node's parts alive.
   while (!streams_.empty()) Close(streams_.begin()->first);

@@ -36,7 +36,6 @@ class BusStreams final : private BusHost {
              std::shared_ptr<std::recursive_mutex> lock);
 
   BusDriver& driver() const { return *driver_; }
-  // Also takes the messages of older releases.
   MessageInbox& inbox() { return inbox_; }
 
   // Answers a BusOpen and takes the stream over. False if the caller must close it.

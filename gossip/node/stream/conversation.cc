@@ -194,11 +194,6 @@ ClusterKeyRef Conversation::StreamKey(const Preamble& theirs) const {
   return named && named->generation() > own->generation() ? named : own;
 }
 
-bool Conversation::UsesActiveKey() const {
-  const ClusterKeyRef active = parts_->cipher.keyring().sealing();
-  return active && absl::c_all_of(key_ids_, [&](KeyId id) { return id == active->id(); });
-}
-
 bool Conversation::HasCurrentKeys() const {
   const Keyring& ring = parts_->cipher.keyring();
   return ring.sealing()->id() == active_key_ &&
@@ -340,7 +335,6 @@ awaitable<absl::Status> Conversation::Send(StreamMessage message) {
   absl::StatusOr<std::string> bytes = EncodeStreamMessage(message);
   message = StreamMessage();  // frees a table or a bundle before the write waits
   if (!bytes.ok()) co_return bytes.status();
-  ++sent_;
   co_return co_await channel_->Write(*std::move(bytes));
 }
 

@@ -114,8 +114,6 @@ class Conversation {
   void CountTraffic();
   // Whether this node still holds the stream's keys, and the peer's certificate is still valid.
   bool IsStillTrusted(int64_t now_unix_s) const;
-  // Whether both directions use the key that this node encrypts with now.
-  bool UsesActiveKey() const;
   // Whether this node still holds the stream's keys, and has not changed its active key since.
   bool HasCurrentKeys() const;
 
@@ -124,8 +122,6 @@ class Conversation {
   bool is_peer_first_release() const { return is_peer_first_release_; }
   // Whether an end closed the stream in place of offering keys, so a new stream may bring them.
   bool was_closed_at_offers() const { return was_closed_at_offers_; }
-  // Messages written to the other end so far.
-  int sent() const { return sent_; }
   bool is_self() const { return peer_.boot_id == identity_->boot_id(); }
   NodeContext& context() { return parts_->context; }
   NodeCipher& cipher() { return parts_->cipher; }
@@ -166,7 +162,6 @@ class Conversation {
   Keyring unproven_;
   RecordExchange record_exchange_;
   int messages_ = 0;
-  int sent_ = 0;
   uint64_t counted_sent_ = 0;
   uint64_t counted_received_ = 0;
   std::deque<StreamMessage> aside_;

@@ -1,7 +1,7 @@
 // Keeps a joining node's streams open for a moment, so that its next sync with the same member
-// needs no TLS handshake (decision 0015). Outboxes keeps message streams the same way.
+// needs no TLS handshake (decision 0015).
 //
-// The peer decides whether a sync stream stays open. A busy peer and an older release close it.
+// The peer decides whether a sync stream stays open. A busy peer closes it.
 // Ownership: a coroutine owns each stream and keeps the node's parts alive. This object belongs to
 // those parts. Threads: the node's strand. Errors: none; the caller dials if it gets no stream.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_KEPT_STREAMS_H_

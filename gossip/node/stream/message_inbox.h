@@ -1,19 +1,16 @@
 // Messages of applications on the receiving side: how many may wait, and their way to the callback.
 //
-// A place is taken before the bytes are read and given back when the callback has returned, so that
+// A place is taken when a message arrives and given back when the callback has returned, so that
 // neither a fast sender nor a slow application makes this node hold more than the limits below.
 // Threads: Admit() and the end of a place: any; the rest on the node's strand.
 // Ownership: places hold what they count in.
 #ifndef SOTTO_GOSSIP_NODE_STREAM_MESSAGE_INBOX_H_
 #define SOTTO_GOSSIP_NODE_STREAM_MESSAGE_INBOX_H_
 
-#include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/awaitable.hpp>
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <memory>
-#include <optional>
-#include <set>
 #include <string>
 
 #include "gossip/bus/message_receivers.h"
@@ -30,7 +27,7 @@ class MessageInbox {
   static constexpr size_t kWaitingPerSenderMax = 2 * bus::kWindowMessages;
   static constexpr size_t kBytesMax = 16 * kMessageBytesMax;
   static constexpr size_t kBytesPerSenderMax = 2 * kMessageBytesMax;
-  // What the stream of the sender waits for the callback.
+  // A message whose callback has not begun by then is refused as busy.
   static constexpr std::chrono::seconds kCallbackTimeout{15};
 
   using Callback = std::function<void(const ReceivedMessage&)>;
@@ -46,23 +43,15 @@ class MessageInbox {
   bool InCallback() const;
   // Null: there is no room.
   Place Admit(const std::string& from, size_t bytes);
-  // Hands the message to the application, and returns when it has taken it. Nothing: it was called
-  // and has not returned in time.
-  boost::asio::awaitable<std::optional<AppReceipt::Verdict>> Deliver(
-      boost::asio::any_io_executor executor, ReceivedMessage message, Place place);
-  // The same for the bus. `done` runs on the callback's thread, after the place is free again.
+  // Hands the message to the application. `done` runs on the callback's thread, after the place is
+  // free again.
   void Post(ReceivedMessage message, Place place, std::function<void(bus::Outcome)> done);
-  // Ends the waiting of all deliveries; on their executor, or with the node's turn held.
-  void Stop();
-
-  struct Delivery;
 
  private:
   struct Counts;
   const std::shared_ptr<CallbackRunner> runner_;
   const std::shared_ptr<MessageReceivers> receivers_;
   const std::shared_ptr<Counts> counts_;
-  std::set<std::shared_ptr<Delivery>> deliveries_;  // that wait; touched on the executor only
 };
 
 }  // namespace sotto

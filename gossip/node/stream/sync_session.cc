@@ -12,7 +12,6 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/node/joiner.h"
-#include "gossip/node/stream/message_session.h"
 #include "gossip/node/stream/sync_events.h"
 #include "gossip/node/stream/sync_state.h"
 #include "gossip/node/stream/sync_tables.h"
@@ -290,8 +289,8 @@ void DialUnlistedPinger(Conversation& talk) {
 
 // Answers one request. OK to go on.
 awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage message,
-                               MessageInbox* inbox, StreamAdmission* admission,
-                               StreamAdmission::Place* sync_place, bool is_first_sync) {
+                               StreamAdmission* admission, StreamAdmission::Place* sync_place,
+                               bool is_first_sync) {
   NodeContext& context = talk->context();
   Protocol& protocol = context.protocol();
   const auto* request = std::get_if<SyncRequest>(&message);
@@ -334,9 +333,6 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
         StreamAck{ping->nonce, protocol.set_hash().low, protocol.MakeAck(ping->nonce)};
     co_return co_await talk->Send(std::move(ack));
   }
-  if (auto* told = std::get_if<AppMessage>(&message)) {
-    co_return co_await ReceiveMessage(talk, inbox, std::move(*told));
-  }
   if (const auto* want = std::get_if<WantStatement>(&message)) {
     StreamStatements statements;
     const std::optional<MemberInfo> member = protocol.Find(want->name);
@@ -376,8 +372,8 @@ awaitable<bool> AnswerAll(std::shared_ptr<Conversation> talk, BusStreams* bus,
       talk->CountTraffic();
       continue;
     }
-    const absl::Status status = co_await Answer(talk, *std::move(message), &bus->inbox(), admission,
-                                                &sync_place, is_first_sync);
+    const absl::Status status =
+        co_await Answer(talk, *std::move(message), admission, &sync_place, is_first_sync);
     if (!status.ok()) co_return false;
   }
 }

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/bus/bus_driver.h"
 #include "gossip/node/stream/conversation.h"
 #include "gossip/wire/wire.h"
 #include "tests/gossip/node_fixture.h"
@@ -72,11 +73,21 @@ class NodeMessageTest : public NodeTest {
   std::unique_ptr<Node> a_, b_;
 };
 
+TEST(CheckSendTest, AMemberWithoutTheBusIsRefusedAtOnce) {
+  MemberInfo member;
+  member.name = "b";
+  member.state = MemberState::kAlive;
+  member.claims = std::make_shared<const AliveClaims>();
+  EXPECT_EQ("MESSAGE_REFUSED", ErrorCode(CheckSend("b", member, 1)));
+  member.claims = std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kCapabilityBus});
+  EXPECT_EQ(absl::OkStatus(), CheckSend("b", member, 1));
+}
+
 TEST_F(NodeMessageTest, AMessageArrivesWholeAndOnce) {
   StartPair();
   std::string payload;
-  for (const size_t size : {size_t{0}, size_t{1}, kMessageDirectBytesMax,
-                            kMessageDirectBytesMax + 1, size_t{300'000}, kMessageBytesMax}) {
+  for (const size_t size :
+       {size_t{0}, size_t{1}, size_t{16'384}, size_t{16'385}, size_t{300'000}, kMessageBytesMax}) {
     payload.clear();
     for (size_t i = 0; i < size; ++i) payload.push_back(static_cast<char>(i * 131 + i / 251));
     const absl::Status sent = a_->Send("b", payload, seconds(20));

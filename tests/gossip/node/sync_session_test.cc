@@ -9,7 +9,6 @@
 
 #include "gossip/network/udp_transport.h"
 #include "gossip/node/node_core.h"
-#include "gossip/node/stream/outboxes.h"
 #include "tests/gossip/node_fixture.h"
 
 namespace sotto {
@@ -127,14 +126,6 @@ class SyncSession : public NodeTest {
   void Poll() { io_.poll(); }
   KeptStreams& kept() { return kept_; }
 
-  // Sends every message to `to` in the way that a release without the bus needs.
-  Outboxes& OutboxesOf(NodeCore& from, NodeCore& to) {
-    EXPECT_TRUE(RunUntil([&] { return to.parts().context.protocol().own_alive() != nullptr; }));
-    return outboxes_.emplace(from.parts().sessions, [&from, &to](const std::string&) {
-      return from.parts().dialer.TargetOf(*to.parts().context.protocol().own_alive());
-    });
-  }
-
   bool ComesToKnow(NodeCore& host, size_t members) {
     return RunUntil([&] { return host.parts().views.View()->members.size() == members; });
   }
@@ -148,7 +139,6 @@ class SyncSession : public NodeTest {
 
  private:
   KeptStreams kept_;
-  std::optional<Outboxes> outboxes_;
   asio::io_context io_;
   std::vector<std::shared_ptr<NodeCore>> hosts_;
 };
@@ -413,28 +403,6 @@ TEST_F(SyncSession, RowsThatAwaitCertificatesAreMergedWithTheTableNotAsGossip) {
   ASSERT_TRUE(Sync(joiner, contact, SyncReason::kJoin));
   EXPECT_TRUE(ComesToKnow(*joiner, 5));
   EXPECT_EQ(joiner->parts().context.statements_released(), 0u);
-}
-
-TEST_F(SyncSession, MessagesForAnOlderReleaseArriveInOrderOnOneStream) {
-  std::vector<std::string> received;
-  NodeOptions options = Options("old");
-  options.on_message = [&](const ReceivedMessage& message) { received.push_back(message.payload); };
-  const auto old = AddHost(options);
-  const auto sender = AddHost("sender");
-  Outboxes& outboxes = OutboxesOf(*sender, *old);
-  std::vector<std::string> payloads = {"", std::string(kMessageBytesMax, 'x')};
-  while (payloads.size() < 256) payloads.push_back(std::to_string(payloads.size()));
-  std::vector<std::string> results;
-  const auto done = [&](const absl::Status& status) { results.push_back(status.ToString()); };
-  for (const std::string& payload : payloads) {
-    ASSERT_TRUE(outboxes.Send("old", payload, seconds(30), done).ok());
-  }
-  EXPECT_EQ("MESSAGES_EXHAUSTED", ErrorCode(outboxes.Send("old", "x", seconds(30), done)));
-  EXPECT_TRUE(RunUntil([&] { return results.size() == payloads.size(); }));
-  outboxes.Stop(absl::CancelledError());
-  EXPECT_EQ(std::vector<std::string>(payloads.size(), "OK"), results);
-  EXPECT_TRUE(received == payloads);
-  EXPECT_LT(Dials(*sender), 10u);
 }
 
 }  // namespace

@@ -335,16 +335,10 @@ TEST(StreamMessageTest, EachKindGoesThereAndBack) {
       WantStatement{"gw-1"},
       StreamStatements{{}},
       StreamStatements{{std::string(2'000, 's')}},
-      AppMessage{0, ""},
-      AppMessage{3, std::string("a\0b", 3)},
-      AppMessage{kMessageBytesMax, ""},
-      AppMessage{kMessageBytesMax, std::string(kMessageBytesMax, 'm')},
       BusOpen{7},
       StreamQuery{std::string(300, 'q'), "gw-2"},
       StreamAnswer{},
       StreamAnswer{std::string(300, 'a'), 9},
-      AppReceipt{AppReceipt::Verdict::kGoOn},
-      AppReceipt{AppReceipt::Verdict::kFailed},
       SyncEqual{7, 300},
       SyncRows{{}, {}, true, 8, 9},
       SyncRows{{std::string(250, 'a')}, {"gw-4"}, true, 8, 9, {1, ~uint64_t{0}}},
@@ -425,32 +419,10 @@ TEST(StreamMessageTest, LimitsHoldBothWays) {
   EXPECT_THAT(DecodeStreamMessage(raw.SerializeAsString()), HasCode("STREAM_MALFORMED"));
 }
 
-TEST(StreamMessageTest, MessagesOfApplicationsHaveTheSizeTheyClaim) {
-  const std::string most(kMessageBytesMax, 'm');
-  EXPECT_THAT(EncodeStreamMessage(AppMessage{kMessageBytesMax + 1, most + "m"}),
-              HasCode("MESSAGE_TOO_LONG"));
-  EXPECT_THAT(EncodeStreamMessage(AppMessage{kMessageBytesMax + 1, ""}),
-              HasCode("MESSAGE_TOO_LONG"));
-  wire::StreamMessage raw;
-  for (const uint32_t size : {0u, 1u, 3u, ~0u}) {
-    raw.mutable_app_message()->set_size(size);
-    raw.mutable_app_message()->set_payload("ab");
-    EXPECT_FALSE(DecodeStreamMessage(raw.SerializeAsString()).ok()) << size;
-  }
-  // What fits one message is not announced.
-  raw.mutable_app_message()->set_size(kMessageDirectBytesMax);
-  raw.mutable_app_message()->clear_payload();
-  EXPECT_THAT(DecodeStreamMessage(raw.SerializeAsString()), HasCode("STREAM_MALFORMED"));
-  for (const uint32_t verdict : {0u, 6u, 255u, 257u}) {
-    raw.mutable_app_receipt()->set_verdict(verdict);
-    EXPECT_THAT(DecodeStreamMessage(raw.SerializeAsString()), HasCode("STREAM_MALFORMED"))
-        << verdict;
-  }
-  // Every request of a client fits what a server reads at first.
+TEST(StreamMessageTest, TheLargestRequestFitsWhatAServerReadsAtFirst) {
   const auto wants =
       EncodeStreamMessage(WantCertificates{std::vector<Hash256>(kStreamCertificatesMax)});
   EXPECT_LE(wants->size(), kStreamRequestBytesMax);
-  EXPECT_LE(kMessageDirectBytesMax + 64, kStreamRequestBytesMax);
 }
 
 // Four million empty strings fit into 8 MiB of wire and would take 160 MB of memory.
