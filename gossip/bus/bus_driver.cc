@@ -66,12 +66,8 @@ bus::TopicRule TopicRuleOf(const GroupRules& rules, const MemberGroup& group) {
 }
 
 bus::Member BusMemberOf(const MemberInfo& member) {
-  return {member.name,
-          member.claims->boot_id,
-          IsLiving(member.state),
-          member.incarnation.boot_number() > 1,
-          member.state == MemberState::kLeft,
-          (member.claims->capabilities & kCapabilityTopicPrefixes) != 0};
+  return {member.name, member.claims->boot_id, IsLiving(member.state),
+          member.incarnation.boot_number() > 1, member.state == MemberState::kLeft};
 }
 
 }  // namespace
@@ -511,12 +507,6 @@ std::vector<std::string> BusDriver::UnreachableMembers() {
   const std::lock_guard lock(*lock_);
   if (is_stopped_ || has_left_) return {};
   return machine_.At(host_.Now()).UnreachableMembers();
-}
-
-std::vector<std::string> BusDriver::TooOldMembers() {
-  const std::lock_guard lock(*lock_);
-  if (is_stopped_ || has_left_) return {};
-  return machine_.TooOldMembers();
 }
 
 // ---- messages -----------------------------------------------------------------------------------

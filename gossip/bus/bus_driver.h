@@ -82,7 +82,6 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void Finish() override;
   // See bus::Machine.
   std::vector<std::string> UnreachableMembers();
-  std::vector<std::string> TooOldMembers();
   absl::Status CheckNotEvicted();
 
   // `to` is living and supports the bus. After OK, `done` is called once, under the node lock.

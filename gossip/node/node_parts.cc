@@ -167,7 +167,6 @@ void NodeParts::DescribeNode(NodeView* view) const {
   view->contacts = joiner.contacts();
   view->record_status = trust.record_status();
   view->unreachable_for_topics = bus.driver().UnreachableMembers();
-  view->too_old_for_prefixes = bus.driver().TooOldMembers();
 }
 
 }  // namespace sotto

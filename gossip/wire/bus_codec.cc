@@ -69,8 +69,9 @@ struct HeaderEncoder {
   std::string_view operator()(const Ack& ack) const {
     out->mutable_ack()->set_next(ack.next);
     out->mutable_ack()->set_interest(ack.interest);
-    out->mutable_ack()->set_has_subscriptions(ack.subscribes.value_or(false));
-    out->mutable_ack()->set_has_no_subscriptions(!ack.subscribes.value_or(true));
+    out->mutable_ack()->set_has_subscriptions(ack.subscribes);
+    // COMPAT(0.9.0): without this field, a starting publisher waits a second for an Interest.
+    out->mutable_ack()->set_has_no_subscriptions(!ack.subscribes);
     return {};
   }
   std::string_view operator()(const Receipt& receipt) const {
@@ -133,12 +134,6 @@ absl::Status AddInterest(const wire::BusInterest& in, std::vector<Frame>* out) {
   return absl::OkStatus();
 }
 
-Ack BusAckOf(const wire::BusAck& in) {
-  Ack ack{in.next(), in.interest()};
-  if (in.has_subscriptions() || in.has_no_subscriptions()) ack.subscribes = in.has_subscriptions();
-  return ack;
-}
-
 absl::Status AddFrame(std::string_view header, std::string_view data, std::vector<Frame>* out) {
   wire::BusFrame in;
   if (!in.ParseFromArray(header.data(), static_cast<int>(header.size()))) {
@@ -154,7 +149,7 @@ absl::Status AddFrame(std::string_view header, std::string_view data, std::vecto
       out->emplace_back(Message{in.message_id(), std::make_shared<const std::string>(data)});
       break;
     case wire::BusFrame::kAck:
-      out->emplace_back(BusAckOf(in.ack()));
+      out->emplace_back(Ack{in.ack().next(), in.ack().interest(), in.ack().has_subscriptions()});
       break;
     case wire::BusFrame::kReceipt:
       if (in.receipt().verdict() < static_cast<uint32_t>(Outcome::kDelivered) ||

@@ -186,14 +186,6 @@ void AddFlapping(const AgentStatus& s, Notes& notes) {
   }
 }
 
-void AddTopicPrefixes(const NodeView& view, Notes& notes) {
-  const std::vector<std::string>& names = view.too_old_for_prefixes;
-  if (names.empty()) return;
-  notes.push_back(findings::kPrefixesUnsupported.NoteAbout(
-      names, names.front(),
-      names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : ""));
-}
-
 constexpr auto kTopicPeerExpired = findings::Case<2>(
     findings::kMemberUnreachableKind,
     "this node cannot connect to $0, so topic messages are delayed or dropped. The certificate of "
@@ -418,7 +410,6 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<Hea
   AddAwaited(status, notes);
   AddFlapping(status, notes);
   AddTopicDelivery(status, notes);
-  AddTopicPrefixes(*status.view, notes);
   AddStore(status, notes);
   AddCertificates(status, notes);
   AddNotAccepted(status, notes);

@@ -95,11 +95,6 @@ inline constexpr auto kRenderOutdated =
 inline constexpr auto kLeft =
     Case<0>(kGeneralKind, "this node has left the cluster and no longer sends or receives gossip")
         .WithCode(codes::kLeft);
-inline constexpr auto kPrefixesUnsupported =
-    Case<2>(kGeneralKind,
-            "prefix subscriptions on this node get no messages from $0$1. A sender needs sotto "
-            "0.4.0 or later. Upgrade, or subscribe to each topic by name")
-        .WithCode(codes::kVersionMismatch);
 inline constexpr auto kNodeNotReady =
     Case<1>(kGeneralKind, "$0").WithCode(codes::kNodeNotReady).At(kRed);
 inline constexpr auto kInvitationsCorrupt =

@@ -96,9 +96,9 @@ struct Message {
 };
 
 struct Ack {
-  uint64_t next = 0;                 // all batches below this sequence are settled
-  uint64_t interest = 0;             // the Interest version in effect
-  std::optional<bool> subscribes{};  // to any topic; release 0.3.0 does not say
+  uint64_t next = 0;        // all batches below this sequence are settled
+  uint64_t interest = 0;    // the Interest version in effect
+  bool subscribes = false;  // to any topic
 };
 
 // The result of a Message. The values up to kFailed are sent in a Receipt.

@@ -29,9 +29,6 @@ constexpr Duration kInboundTimeout = Duration::Seconds(30);
 // One Ack covers the batches of this period, which saves a write and a wake-up for each.
 constexpr Duration kAckDelay = Duration::Millis(10);
 constexpr size_t kOutcomesKept = 8 * kWindowMessages;
-constexpr Duration kTooOldGapEvery = Duration::Seconds(10);
-// With more old members than this, one gap without a sender stands for all of them.
-constexpr size_t kTooOldNamedMax = 4;
 
 // The batch without the messages of topics that the peer may not use.
 BatchRef PermittedPart(const Peer& peer, BatchRef batch) {
@@ -118,15 +115,9 @@ void Machine::SetMembers(const std::vector<Member>& members) {
     if (!is_listed && peer.status == Peer::kLiving) ReportGap(peer, GapReason::kSenderGone);
     RemovePeer(peer);
   }
-  const std::set<std::string> reported = std::exchange(without_prefixes_, {});
   for (const Member& member : members) {
     Peer& peer = AddPeer(member.name, member.boot_id);
     SetRule(peer, member.may_use_topic);
-    peer.serves_prefixes = member.serves_prefixes;
-    if (member.is_living && !member.serves_prefixes) {
-      without_prefixes_.insert(member.name);
-      if (!reported.contains(member.name)) next_too_old_gap_ = now_;
-    }
     // The earlier process may have published even if this node never saw it.
     if (replaced.contains(peer.name) || (peer.status == Peer::kUnlisted && member.has_restarted)) {
       ReportGap(peer, GapReason::kSenderRestarted);
@@ -171,8 +162,6 @@ bool Machine::NoteSession(Peer& peer, uint64_t session) {
 // ---- subscribing --------------------------------------------------------------------------------
 
 void Machine::Subscribe(const std::string& topic) {
-  // GapsBeforeReady() has the first gap.
-  if (!subscriptions_.has_prefixes()) next_too_old_gap_ = now_ + kTooOldGapEvery;
   subscriptions_.Add(now_, topic);
   for (auto& [boot_id, peer] : peers_) Activate(peer);
 }
@@ -201,29 +190,6 @@ Instant Machine::StepReady() {
   return subscriptions_.ReadyDeadline(wait);
 }
 
-// The gaps repeat, because this node cannot know when such a member publishes.
-Instant Machine::StepTooOld() {
-  if (without_prefixes_.empty() || !subscriptions_.has_prefixes()) return Instant::Never();
-  if (now_ < next_too_old_gap_) return next_too_old_gap_;
-  const Interest interest = subscriptions_.AsInterest();
-  const std::set<std::string> any_sender{""};
-  const bool names_each = without_prefixes_.size() <= kTooOldNamedMax;
-  for (const std::string& name : names_each ? without_prefixes_ : any_sender) {
-    const auto gap =
-        std::make_shared<const Delivery>(Delivery{name, nullptr, GapReason::kSenderTooOld});
-    for (const std::string& pattern : interest.topics) {
-      if (IsPrefixPattern(pattern)) actions_.emplace_back(DeliverTopic{pattern, gap});
-    }
-  }
-  next_too_old_gap_ = now_ + kTooOldGapEvery;
-  return next_too_old_gap_;
-}
-
-std::vector<std::string> Machine::TooOldMembers() const {
-  if (!subscriptions_.has_prefixes()) return {};
-  return {without_prefixes_.begin(), without_prefixes_.end()};
-}
-
 std::vector<DeliveryRef> Machine::GapsBeforeReady(const std::string& topic) const {
   std::vector<DeliveryRef> gaps;
   const uint64_t version = subscriptions_.VersionOf(topic);
@@ -231,11 +197,8 @@ std::vector<DeliveryRef> Machine::GapsBeforeReady(const std::string& topic) cons
     const bool is_dead = peer.status == Peer::kGone && !peer.has_left;
     const bool is_unaware =
         peer.status == Peer::kLiving && peer.out.interest_acknowledged < version;
-    const bool is_too_old =
-        peer.status == Peer::kLiving && !peer.serves_prefixes && IsPrefixPattern(topic);
-    if (!is_dead && !is_unaware && !is_too_old) continue;
-    GapReason reason = is_dead ? GapReason::kSenderGone : GapReason::kLateSubscription;
-    if (is_too_old) reason = GapReason::kSenderTooOld;
+    if (!is_dead && !is_unaware) continue;
+    const GapReason reason = is_dead ? GapReason::kSenderGone : GapReason::kLateSubscription;
     gaps.push_back(std::make_shared<const Delivery>(Delivery{peer.name, nullptr, reason}));
   }
   return gaps;
@@ -289,7 +252,7 @@ void Machine::Deliver(Peer& peer, const BatchRef& batch) {
     // The sender chose these messages for other subscriptions, and may have left out some between.
     const bool may_overlap = IsPrefixPattern(pattern) || batch->interest != 0;
     if (may_overlap && batch->interest < subscriptions_.VersionOf(pattern)) {
-      if (peer.serves_prefixes) ReportGap(peer, GapReason::kLateSubscription, pattern);
+      ReportGap(peer, GapReason::kLateSubscription, pattern);
       continue;
     }
     peer.heard_topics.insert(pattern);
@@ -312,8 +275,7 @@ void Machine::Receive(Peer& peer, Interest interest) {
 }
 
 bool Machine::IsAwaited(const Peer& peer) const {
-  return start_.is_asking() && peer.status == Peer::kLiving && !peer.start.is_interest_known &&
-         now_ < peer.start.awaited_until;
+  return start_.is_asking() && peer.status == Peer::kLiving && !peer.start.is_interest_known;
 }
 
 bool Machine::AwaitsSubscriptions() const {
@@ -334,11 +296,7 @@ Duration Machine::AwaitedRoundTrip() const {
 
 Instant Machine::StepStart() {
   if (!start_.is_asking()) return Instant::Never();
-  Instant next = start_.Step(now_, AwaitsSubscriptions(), round_trip_to_({}));
-  for (const auto& [boot_id, peer] : peers_) {
-    if (IsAwaited(peer)) next = std::min(next, peer.start.awaited_until);
-  }
-  return next;
+  return start_.Step(now_, AwaitsSubscriptions(), round_trip_to_({}));
 }
 
 const std::string* Machine::FindBlocker(std::string_view topic) const {
@@ -399,10 +357,7 @@ void Machine::Receive(Peer& peer, Ack ack) {
   NoteSignOfLife(peer);
   if (!IsAwaited(peer)) return;
   peer.start.has_answered = true;
-  peer.start.is_interest_known = !ack.subscribes.value_or(true);
-  if (ack.subscribes.has_value()) return;
-  peer.start.awaited_until =
-      std::min(peer.start.awaited_until, now_ + kOldReleaseWait.At(peer.round_trip));
+  peer.start.is_interest_known = !ack.subscribes;
 }
 
 // One batch can take many round trips in slow start or after a loss. A near member gains no time.
@@ -736,7 +691,7 @@ Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
 Instant Machine::Step() {
   writable_.clear();
   for (const auto& [session, peer] : active_) peer->round_trip = round_trip_to_(peer->name);
-  Instant next = std::min({StepReady(), StepStart(), StepTooOld()});
+  Instant next = std::min({StepReady(), StepStart()});
   NotifyUnreachable notice;
   for (auto it = active_.begin(); it != active_.end();) {
     Peer& peer = *(it++)->second;

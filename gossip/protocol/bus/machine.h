@@ -43,7 +43,6 @@ struct Member {
   bool is_living = false;
   bool has_restarted = false;  // an earlier process had this name
   bool has_left = false;
-  bool serves_prefixes = true;
   TopicRule may_use_topic{};
 };
 
@@ -140,8 +139,6 @@ class Machine {
   size_t QueuedBytes() const;
   // The living members that have not answered topic messages or subscriptions in time, sorted.
   std::vector<std::string> UnreachableMembers() const;
-  // The living members that cannot serve this node's prefix subscriptions, sorted.
-  std::vector<std::string> TooOldMembers() const;
   // The number of messages from other members that matched a subscription.
   uint64_t received() const { return received_; }
 
@@ -198,7 +195,6 @@ class Machine {
 
   void ReportGap(const Peer& peer, GapReason reason, std::string topic = {});
   Instant StepReady();
-  Instant StepTooOld();
   void Deliver(Peer& peer, const BatchRef& batch);
   void Receive(Peer& peer, BatchRef batch);
   void Receive(Peer& peer, Interest interest);
@@ -222,8 +218,6 @@ class Machine {
 
   Subscriptions subscriptions_;
   uint64_t received_ = 0;
-  std::set<std::string> without_prefixes_;  // living members of release 0.3.0
-  Instant next_too_old_gap_;
   Publisher publisher_;
   StartPhase start_;
   const std::string unknown_subscribers_ = "the members that this node has not reached yet";

@@ -85,7 +85,6 @@ struct Inbound {
 struct StartProgress {
   bool has_answered = false;
   bool is_interest_known = false;
-  Instant awaited_until = Instant::Never();
 };
 
 // Lasts for one process of the member, or until this node forgets that process.
@@ -104,7 +103,6 @@ struct Peer {
   uint64_t session = 0;
   uint64_t remote_session = 0;  // 0: not known yet
   bool has_left = false;
-  bool serves_prefixes = true;
   TopicRule may_use_topic;
   // An earlier Peer had its subscriptions. It repeats them when it sees the new session.
   bool must_see_session = false;

@@ -30,7 +30,6 @@ class Subscriptions {
 
   bool empty() const { return topics_.empty(); }
   bool contains(const std::string& topic) const { return topics_.contains(topic); }
-  bool has_prefixes() const { return index_.has_prefixes(); }
   // `batch` has at least one message.
   Routed Route(const BatchRef& batch) const;
   // Rises with each change.

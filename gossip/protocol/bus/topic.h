@@ -30,7 +30,7 @@ enum class GapReason : uint8_t {
   kSenderUnreachable,  // the sender is alive, but topic traffic between it and this node is stuck
   kCallbackFailed,     // this subscription's callback threw an exception
   kNotMember,          // this node has left, was evicted or lost its name; nothing more comes
-  kSenderTooOld,       // the sender runs release 0.3.0, which sends nothing to a prefix
+  kSenderTooOld,       // no longer reported; programs may still name it
 };
 
 // The name in snake case, such as "sender_gone".

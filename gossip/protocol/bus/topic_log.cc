@@ -57,7 +57,6 @@ void TopicLog::AppendLastPublished(Instant now, std::string_view topic, Duration
   Add(now, {.topic = std::string(topic), .last_published = age});
 }
 
-// Older releases ignore an age without a topic.
 void TopicLog::AppendEndMark(Instant now, uint64_t interest) {
   Add(now, {.last_published = Duration()}).interest = interest;
   is_last_open_ = false;  // Skip() must not take it for a hole

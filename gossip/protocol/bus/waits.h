@@ -34,8 +34,6 @@ inline constexpr Wait kSilenceWait{Duration::Seconds(10), kOpenTrips};
 inline constexpr Wait kUnreachableWait{Duration::Seconds(5), 2 * kOpenTrips};
 // A subscription becomes ready without the members that have not acknowledged it.
 inline constexpr Wait kReadyWait{Duration::Seconds(1), kOpenTrips};
-// Release 0.3.0 does not say whether it subscribes. Its Interest gets this long to arrive.
-inline constexpr Wait kOldReleaseWait{Duration::Seconds(1), kOpenTrips};
 // Both count from the first message of the start phase.
 inline constexpr Wait kBacklogBlocksFor{Duration::Seconds(3), kStartTrips};
 inline constexpr Wait kBacklogKeptFor{Duration::Seconds(15), kStartTrips + kOpenTrips};

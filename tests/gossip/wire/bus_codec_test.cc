@@ -85,12 +85,14 @@ TEST(BusCodecTest, AnUnknownKindIsSkipped) {
   EXPECT_EQ(5u, std::get<Ack>(frames[0]).next);
 }
 
-TEST(BusCodecTest, AnAckMayLeaveOpenWhetherItsSenderSubscribes) {
-  for (const auto subscribes : std::vector<std::optional<bool>>{std::nullopt, false, true}) {
+TEST(BusCodecTest, AnAckSaysWhetherItsSenderSubscribes) {
+  for (const bool subscribes : {false, true}) {
     std::vector<Frame> frames;
     ASSERT_TRUE(DecodeFrames(BytesOf(Frame(Ack{1, 0, subscribes})), &frames).ok());
     EXPECT_EQ(subscribes, std::get<Ack>(frames.at(0)).subscribes);
   }
+  // COMPAT(0.9.0): it needs field 36 from a node without subscriptions.
+  EXPECT_TRUE(BytesOf(Frame(Ack{1, 0, false})).ends_with("\xa0\x02\x01"));
 }
 
 TEST(BusCodecTest, AMixedBatchNeedsOneValidTopicForEachMessage) {

@@ -296,19 +296,20 @@ TEST_F(BusMachineTest, AMemberIsUnreachableUntilItAnswersOrDies) {
   EXPECT_EQ(Names{"n2"}, machine_.UnreachableMembers());
 }
 
-TEST_F(BusMachineTest, AStartingPublisherGivesAnOlderReleaseASecondToSubscribe) {
+TEST_F(BusMachineTest, AStartingPublisherWaitsForEachMemberThatSaysItSubscribes) {
   machine_.SetJoinState(JoinState::kSearching);
   Fill("t");
   machine_.SetJoinState(JoinState::kJoined);
   machine_.SetMembers({Living(1), Living(2)});
   for (const DialStream& dial : Step<DialStream>()) {
     machine_.OnOpened(dial.stream, 1);
-    machine_.OnFrame(dial.stream, Ack{1, 0});
+    machine_.OnFrame(dial.stream, Ack{1, 0, true});
   }
   AddSubscriber(Living(1), "t");
   EXPECT_GE(machine_.QueuedBytes(), 4'096u);
   EXPECT_TRUE(machine_.AwaitsSubscriptions());
-  EXPECT_FALSE(machine_.At(Instant() + Duration::Seconds(1)).AwaitsSubscriptions());
+  AddSubscriber(Living(2), "t");
+  EXPECT_FALSE(machine_.AwaitsSubscriptions());
 }
 
 TEST_F(BusMachineTest, ASubscriberWithANewBootIdDoesNotGetTheBacklogAgain) {
@@ -396,33 +397,6 @@ TEST_F(BusBacklogTest, AMemberThatFirstSubscribesAfterARestartGetsTheBacklog) {
   machine_.OnFrame(machine_.Accept("n1", Living(1).boot_id, 1).value().stream, Interest{});
   Publish("b");
   EXPECT_EQ("ab", PullPayloads(SubscribeWithANewBootId()));
-}
-
-TEST_F(BusMachineTest, AnOlderMemberIsARepeatedGapForPrefixesOnly) {
-  Member old = Living(1);
-  old.serves_prefixes = false;
-  machine_.SetMembers({old, Living(2)});
-  machine_.Subscribe("t");
-  EXPECT_TRUE(machine_.TooOldMembers().empty());
-  machine_.Subscribe("t*");
-  EXPECT_EQ(std::vector<std::string>{"n1"}, machine_.TooOldMembers());
-  EXPECT_EQ(GapReason::kSenderTooOld, machine_.GapsBeforeReady("t*").at(0)->gap);
-  const auto gaps_at = [&](int second) {
-    machine_.At(Instant() + Duration::Seconds(second));
-    std::string text;
-    for (const DeliverTopic& action : Step<DeliverTopic>()) {
-      if (action.delivery->gap != GapReason::kSenderTooOld) continue;
-      text += action.delivery->from + " " + action.topic;
-    }
-    return text;
-  };
-  EXPECT_EQ("n1 t*", gaps_at(10));
-  EXPECT_EQ("", gaps_at(19));
-  EXPECT_EQ("n1 t*", gaps_at(20));
-  machine_.SetMembers({Living(2)});
-  EXPECT_TRUE(machine_.TooOldMembers().empty());
-  machine_.SetMembers({old, Living(2)});
-  EXPECT_EQ("n1 t*", gaps_at(21));
 }
 
 TEST_F(BusMachineTest, APrefixDoesNotBypassAMembersTopicRule) {
