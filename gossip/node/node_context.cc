@@ -28,9 +28,7 @@ NodeContext::NodeContext(const NodeOptions& options, const boost::asio::any_io_e
     const CertificateRef certificate = cache_.FindCertificate(alive.certificate);
     return certificate != nullptr && GroupMarkOf(*certificate).ephemeral_s > 0;
   });
-  protocol_.AllowHangUps();
   protocol_.EnableBus();
-  protocol_.EnableStreamQueries();
   if (options.on_lease_datagram) protocol_.EnableLeases(options.has_database_locks);
   // NodeOptions::Validate has checked the first document.
   protocol_.EnableState(Sha256,

@@ -85,6 +85,8 @@ absl::StatusOr<std::shared_ptr<NodeParts>> NodeParts::Create(
   self.name = options.name;
   self.boot_id = resources.identity->boot_id();
   self.boot_number = options.boot_number;
+  // COMPAT(0.9.0): it uses both features only with members that announce them.
+  self.capabilities = kCapabilityStreamQueries | kCapabilityHangUp;
   self.tags = options.tags;
   std::sort(self.tags.begin(), self.tags.end());
   if (options.seed == 0) {
@@ -117,7 +119,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       commands(context, views),
       rtt(context, options.seed),
       boot_number(context, options.persist_boot),
-      sessions{context, cipher, keys, trust, small_paths, joiner},
+      sessions{context, cipher, keys, trust, small_paths},
       dialer(sessions, *transport),
       syncs(sessions, dialer, joiner, transport->bound(), signer.advertised()),
       bus(sessions, dialer, joiner, events, options, resources.lock),

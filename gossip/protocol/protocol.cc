@@ -50,9 +50,9 @@ void Protocol::HandleBootPersistFailed(Instant now, uint32_t boot_number) {
 }
 
 void Protocol::HandleStreamReply(Instant now, const SendStreamPing& ping, const Source& from,
-                                 const Ack& ack, bool is_complete) {
+                                 const Ack& ack) {
   router_->At(now).OnStreamReply(ping, from, ack.set_hash);
-  HandleStreamDigests(now, from, ack, is_complete);
+  HandleStreamDigests(now, from, ack);
 }
 
 void Protocol::HandleStreamAck(Instant now, uint64_t nonce) { router_->At(now).OnStreamAck(nonce); }
@@ -76,9 +76,8 @@ std::vector<StatementRef> Protocol::AccusationsForStream(std::string_view member
   return accusations;
 }
 
-void Protocol::HandleStreamDigests(Instant now, const Source& from, const Ack& ack,
-                                   bool is_complete) {
-  router_->At(now).OnStreamDigests(from, ack, is_complete);
+void Protocol::HandleStreamDigests(Instant now, const Source& from, const Ack& ack) {
+  router_->At(now).OnStreamDigests(from, ack);
 }
 
 Ack Protocol::MakeAck(uint64_t nonce) const { return router_->MakeAck(nonce); }
@@ -95,8 +94,6 @@ void Protocol::HandleStreamHost(Instant now, std::string_view member, const Boot
 StreamPingStep Protocol::PollStreamPing(Instant now, uint64_t nonce) {
   return router_->At(now).detector.prober().streams().Poll(nonce);
 }
-
-void Protocol::AllowHangUps() { router_->local.AddCapability(kCapabilityHangUp); }
 
 void Protocol::HandleSyncFinished(Instant now, SyncId id, SyncOutcome outcome, const Source* peer) {
   router_->At(now).OnSyncFinished(id, outcome, peer);
@@ -188,8 +185,6 @@ Say Protocol::PrepareQuery(Instant now, const QueryRequest& request) {
 Say Protocol::PrepareAnswer(Instant now, const Hash256& query, std::string_view payload) {
   return router_->At(now).queries.PrepareAnswer(query, payload);
 }
-
-void Protocol::EnableStreamQueries() { router_->local.AddCapability(kCapabilityStreamQueries); }
 
 std::vector<SendStreamQuery> Protocol::TakeStreamQueries() {
   return router_->queries.TakeStreamQueries();

@@ -62,8 +62,6 @@ class Protocol {
 
   // Call it before Start. `check` says whether the signer of an Alive is ephemeral (decision 0031).
   void SetEphemeralCheck(std::function<bool(const Statement&)> check);
-  // Call it before Start if the driver ignores a connection that closes before TLS.
-  void AllowHangUps();
 
   // ---- the driver's inputs ----------------------------------------------------------------------
   // Begins. With contacts, asks each for its table before it announces, for its name may be alive
@@ -83,13 +81,12 @@ class Protocol {
   void HandleBootPersisted(Instant now, uint32_t boot_number);
   void HandleBootPersistFailed(Instant now, uint32_t boot_number);
   // The ack of `ping`. If the member has restarted, `from` is not the process that was probed.
-  // An ack from a release before 0.3.0 is not complete: it has only the set hash.
   void HandleStreamReply(Instant now, const SendStreamPing& ping, const Source& from,
-                         const Ack& ack, bool is_complete);
+                         const Ack& ack);
   // The two steps of HandleStreamReply, for a driver that has compared the boot ids itself.
   // A node without UDP compares the digests to find what it has missed.
   void HandleStreamAck(Instant now, uint64_t nonce);
-  void HandleStreamDigests(Instant now, const Source& from, const Ack& ack, bool is_complete);
+  void HandleStreamDigests(Instant now, const Source& from, const Ack& ack);
   // The reply to a ping over a stream.
   Ack MakeAck(uint64_t nonce) const;
   // The accusation of `member`, or null unless it is suspect. After an ack over a stream, the
@@ -162,7 +159,7 @@ class Protocol {
                         std::span<const StatementRef> events, uint64_t clock);
 
   // ---- member state -----------------------------------------------------------------------------
-  // Call it before Start. Without it, the node behaves like a release that has no member state.
+  // Call it before Start. Without it, the node has no member state.
   // The last two arguments are NodeOptions::expected_members and NodeOptions::was_only_member.
   void EnableState(StateHasher hasher, StateEntries initial, std::vector<std::string> expected = {},
                    bool was_only_member = false);
@@ -202,8 +199,6 @@ class Protocol {
   Say PrepareAnswer(Instant now, const Hash256& query, std::string_view payload);
 
   // ---- queries over streams ---------------------------------------------------------------------
-  // Call it before Start if the driver performs SendStreamQuery and serves such streams.
-  void EnableStreamQueries();
   // Call it after TakeActions() has returned nothing.
   std::vector<SendStreamQuery> TakeStreamQueries();
   // `from` requests the answer of `member` to a verified query.

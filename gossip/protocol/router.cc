@@ -342,7 +342,7 @@ void ProtocolRouter::OnStreamAck(uint64_t nonce) {
   health.minority().OnStreamAck();
 }
 
-void ProtocolRouter::OnStreamDigests(const Source& from, const Ack& ack, bool is_complete) {
+void ProtocolRouter::OnStreamDigests(const Source& from, const Ack& ack) {
   MemberEntry* member = members.FindLiving(from.name);
   if (!member || !member->Runs(from.boot_id)) return;
   member->answered = ctx.now;
@@ -350,7 +350,6 @@ void ProtocolRouter::OnStreamDigests(const Source& from, const Ack& ack, bool is
   health.NoteStreamAck();
   if (!health.hearing().ReliesOnStreams()) return;
   sync.OnViewWithoutGossip(*member, ack.set_hash);
-  if (!is_complete) return;
   for (const auto& extension : extensions) extension->OnAck(*member, ack);
 }
 

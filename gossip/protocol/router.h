@@ -42,7 +42,7 @@ struct ProtocolRouter {
   void OnSigned(const StatementRef& statement);
   void OnStreamReply(const SendStreamPing& ping, const Source& from, uint64_t set_hash);
   void OnStreamAck(uint64_t nonce);
-  void OnStreamDigests(const Source& from, const Ack& ack, bool is_complete);
+  void OnStreamDigests(const Source& from, const Ack& ack);
   Ack MakeAck(uint64_t nonce) const;
   bool OnSyncTable(const Source& from, const SyncTable& table);
   void OnSyncFinished(SyncId id, SyncOutcome outcome, const Source* peer);

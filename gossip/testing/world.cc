@@ -130,11 +130,9 @@ void World::Boot(Node& node) {
                                          Local(node));
   node.documents.clear();
   node.is_state_ready = false;
-  node.runs_old_release = node.is_old_release;
-  if (!node.is_old_release) node.core->EnableState(testing::FakeHash, node.disk_state);
-  if (!node.is_old_release) node.core->EnableLeases();
-  if (!node.is_old_release) node.core->EnableBus();
-  if (!node.is_old_release) node.core->EnableStreamQueries();
+  node.core->EnableState(testing::FakeHash, node.disk_state);
+  node.core->EnableLeases();
+  node.core->EnableBus();
   if (node.rules) node.core->SetGroupRules(*node.rules, node.group);
   Input(node, "start", [](Protocol& core, Instant now) { core.Start(now); });
 }

@@ -140,8 +140,6 @@ class World {
   // What the running process has reported.
   const Documents& documents(uint32_t node) const;
   bool is_state_ready(uint32_t node) const;
-  // Its next processes have no member state. Sending them any fails the run.
-  void UseOldRelease(uint32_t node, bool is_old);
   // Gets StateChanged and StateReady during the input that causes them. It must not cause input.
   void WatchState(std::function<void(uint32_t node, const Action&)> watcher) {
     state_watcher_ = std::move(watcher);
@@ -278,7 +276,6 @@ class World {
   void ClientGetsState(const std::shared_ptr<Exchange>& exchange, StateExchange answer);
   void ReportState(Node& node, const Action& action);
   void CountMessages(const Packet& packet);
-  void CheckUnderstood(const Node& to, const Packet& packet);
   void Revoke(Node& at, const std::string& member, const std::vector<Hash256>& certificates);
   // Tells and goes: what the server makes of it, the client does not wait for.
   void Tell(const Node& client, const Node& server, const char* what,

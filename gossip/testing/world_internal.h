@@ -86,8 +86,6 @@ struct World::Node {
 
   uint32_t certificate = 0;
   std::set<Hash256> revoked;  // on disk
-  bool is_old_release = false;
-  bool runs_old_release = false;
   StateEntries disk_state;
   Documents documents;
   bool is_state_ready = false;

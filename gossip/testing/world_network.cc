@@ -204,7 +204,6 @@ void World::Open(Node& to, const Datagram& datagram) {
   }
   Note(to, "got", datagram.from, datagram.packet);
   NoteQuestions(to, *datagram.packet);
-  CheckUnderstood(to, *datagram.packet);
   Source source{sender->subject, datagram.from_boot};
   Input(to, "packet", [&](Protocol& core, Instant now) {
     // As DatagramPath does with an accusation whose certificate it cannot get.

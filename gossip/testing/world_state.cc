@@ -15,7 +15,6 @@ namespace sotto::sim {
 void World::SetState(uint32_t index, StateEntries entries) {
   Node& node = At(index);
   node.disk_state = entries;
-  if (node.runs_old_release) return;
   Input(node, "write", [&entries](Protocol& core, Instant now) {
     core.SetState(now, std::make_shared<const StateEntries>(std::move(entries)));
   });
@@ -24,7 +23,6 @@ void World::SetState(uint32_t index, StateEntries entries) {
 const StateEntries& World::stored_state(uint32_t node) const { return At(node).disk_state; }
 const World::Documents& World::documents(uint32_t node) const { return At(node).documents; }
 bool World::is_state_ready(uint32_t node) const { return At(node).is_state_ready; }
-void World::UseOldRelease(uint32_t node, bool is_old) { At(node).is_old_release = is_old; }
 
 void World::ReportState(Node& node, const Action& action) {
   const auto* changed = std::get_if<StateChanged>(&action);
@@ -51,14 +49,6 @@ void World::CountMessages(const Packet& packet) {
   }
   for (const StatementRef& statement : packet.statements) {
     if (statement->state) counters_.state_bytes += WireSizeMax(*statement);
-  }
-}
-
-// An earlier release would log a warning.
-void World::CheckUnderstood(const Node& to, const Packet& packet) {
-  if (!to.runs_old_release) return;
-  for (const StatementRef& statement : packet.statements) {
-    if (statement->state) Fail("compatibility", to.name + " received a state head", {to.index});
   }
 }
 

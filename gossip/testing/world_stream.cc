@@ -150,8 +150,8 @@ void World::ServerGetsHash(const std::shared_ptr<Exchange>& exchange) {
   ++server.serving;
   exchange->counted = true;
   if (exchange->state_only) {
-    // A node sends nothing if the handshake shows a process that it does not know to support state.
-    if (server.runs_old_release || !client.core->FindBoot(server.identity.boot_id)) {
+    // A node sends nothing if the handshake shows a process that it does not know.
+    if (!client.core->FindBoot(server.identity.boot_id)) {
       return Finish(exchange, SyncOutcome::kEqual, true);
     }
     return ServerGetsState(exchange, {.control = {.wants_summary = true}});
@@ -335,8 +335,7 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
     Node& here = At(exchange->client);
     const Node& server = At(exchange->server);
     Input(here, "ack", [&](Protocol& core, Instant now) {
-      core.HandleStreamReply(now, ping, server.AsSource(), server.core->MakeAck(ping.nonce),
-                             !server.runs_old_release);
+      core.HandleStreamReply(now, ping, server.AsSource(), server.core->MakeAck(ping.nonce));
     });
     FetchRefutation(exchange);
   });
@@ -377,7 +376,7 @@ void World::RequestAnswer(Node& client, const SendStreamQuery& request,
   const std::shared_ptr<Exchange> exchange = ShortExchange(client, *request.to);
   if (!exchange || !PathStands(*exchange)) return;
   Node& server = At(exchange->server);
-  if (!server.core || server.runs_old_release || server.Rejects(request.query)) return;
+  if (!server.core || server.Rejects(request.query)) return;
   const AnswerCallback reply = [this, exchange, done](const StatementRef& answer, uint64_t clock) {
     Continue(exchange, 1, [done, answer, clock] { done(answer, clock); });
   };

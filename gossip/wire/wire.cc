@@ -113,12 +113,6 @@ Ack AckOf(const wire::Ack& in) {
   return {in.nonce(), in.set_hash(), in.events(), in.state(), in.state_starting()};
 }
 
-StreamAck StreamAckOf(const wire::StreamAck& in) {
-  StreamAck ack{in.nonce(), in.set_hash()};
-  if (in.has_complete()) ack.complete = AckOf(in.complete());
-  return ack;
-}
-
 struct MessageEncoder {
   wire::Message* out;
 
@@ -515,8 +509,7 @@ struct StreamEncoder {
   void operator()(const StreamPing& m) const { out->mutable_ping()->set_nonce(m.nonce); }
   void operator()(const StreamAck& m) const {
     out->mutable_ack()->set_nonce(m.nonce);
-    out->mutable_ack()->set_set_hash(m.set_hash);
-    if (m.complete) PutAck(*m.complete, out->mutable_ack()->mutable_complete());
+    PutAck(m.complete, out->mutable_ack()->mutable_complete());
   }
   void operator()(const StreamBusy& m) const {
     out->mutable_busy()->set_retry_after_ms(m.retry_after_ms);
@@ -631,7 +624,7 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
     case wire::StreamMessage::kPing:
       return StreamPing{in.ping().nonce()};
     case wire::StreamMessage::kAck:
-      return StreamAckOf(in.ack());
+      return StreamAck{in.ack().nonce(), AckOf(in.ack().complete())};
     case wire::StreamMessage::kBusy:
       return StreamBusy{in.busy().retry_after_ms()};
     case wire::StreamMessage::kWantStatement:

@@ -119,8 +119,8 @@ struct Preamble {
   // is not known.
   std::vector<KeyId> known_keys;
   uint64_t sealing_number = 0;
-  // Who was thrown out, as the sender knows it (Evictions::Digest); 0: its version knows nothing of
-  // that. A preamble that tells evictions is there for nothing else.
+  // Who was thrown out, as the sender knows it (Evictions::Digest). A preamble that tells
+  // evictions is there for nothing else.
   uint64_t evicted_digest = 0;
   bool tells_evicted = false;
   std::string evicted;
@@ -193,8 +193,7 @@ struct StreamPing {
 };
 struct StreamAck {
   uint64_t nonce = 0;
-  uint64_t set_hash = 0;
-  std::optional<Ack> complete;  // with all digests; absent before 0.3.0
+  Ack complete;  // with all digests
   friend bool operator==(const StreamAck&, const StreamAck&) = default;
 };
 struct StreamBusy {

@@ -68,29 +68,24 @@ void UseFixedDelays(World& world) {
 }
 
 TEST(StateCost, AnIdleClusterSendsOnlyADigest) {
-  enum Kind { kOldRelease, kUnused, kUsed };
-  const auto idle_minute = [](Kind kind) {
+  const auto idle_minute = [](bool is_used) {
     World world({.nodes = 8});
     UseFixedDelays(world);
     for (uint32_t node = 0; node < world.size(); ++node) {
-      world.UseOldRelease(node, kind == kOldRelease);
-      if (kind == kUsed) world.SetState(node, FullDocument());
+      if (is_used) world.SetState(node, FullDocument());
     }
     StartCluster(world);
-    EXPECT_TRUE(kind == kUsed || world.counters().state_syncs + world.counters().state_bytes == 0);
+    EXPECT_TRUE(is_used || world.counters().state_syncs + world.counters().state_bytes == 0);
     world.counters() = {};
     world.RunFor(kSecond * 60);
     EXPECT_EQ(world.counters().state_syncs + world.counters().state_bytes, 0u);
     return world.counters();
   };
-  const WorldCounters old = idle_minute(kOldRelease);
-  const WorldCounters unused = idle_minute(kUnused);
-  const WorldCounters used = idle_minute(kUsed);
-  ASSERT_GT(old.acks, 400u);
-  EXPECT_EQ(unused.datagrams, old.datagrams);
-  EXPECT_EQ(unused.message_bytes + unused.bytes, old.message_bytes + old.bytes);
-  EXPECT_EQ(used.datagrams, old.datagrams);
-  EXPECT_EQ(used.message_bytes + used.bytes, old.message_bytes + old.bytes + 9 * used.acks);
+  const WorldCounters unused = idle_minute(false);
+  const WorldCounters used = idle_minute(true);
+  ASSERT_GT(unused.acks, 400u);
+  EXPECT_EQ(used.datagrams, unused.datagrams);
+  EXPECT_EQ(used.message_bytes + used.bytes, unused.message_bytes + unused.bytes + 9 * used.acks);
 }
 
 TEST(IdleCost, OnlyRoutineSyncsOpenStreams) {
@@ -180,24 +175,6 @@ TEST(StateSpread, AMissedChangeIsRepairedEvenWhileAnotherMemberKeepsWriting) {
   }
 }
 
-TEST(StateSpread, TwoNewNodesAmongThirtyOldOnesExchangeState) {
-  World world({.nodes = 32});
-  for (uint32_t node = 0; node < 30; ++node) world.UseOldRelease(node, true);
-  world.SetState(30, {{"k", "first"}});
-  StartCluster(world);
-  EXPECT_EQ(ValueAt(world, 31, 30, "k"), "first");
-  EXPECT_TRUE(world.is_state_ready(31));
-  const std::string large(5'000, 'v');
-  world.SetState(31, {{"k", large}});
-  world.RunFor(Duration::Millis(100));
-  EXPECT_EQ(ValueAt(world, 30, 31, "k"), large);
-  world.UseOldRelease(31, true);
-  world.Restart(31);
-  world.RunFor(kSecond * 15);
-  EXPECT_FALSE(world.documents(30).contains("n31"));
-  EXPECT_FALSE(world.failed()) << world.Report();
-}
-
 TEST(StateRestart, ARollingRestartNeverHidesADocumentAtAReadyNode) {
   for (uint64_t seed = 1; seed <= 5; ++seed) {
     World world({.seed = seed, .nodes = 5});
@@ -229,19 +206,6 @@ TEST(StateRestart, ARestartWithoutADocumentRemovesThePreviousOneEarly) {
   world.SetState(2, {});
   world.Restart(2);
   EXPECT_TRUE(world.RunUntil([&] { return AllSee(world, 2, "k", "unset"); }, kSecond * 2));
-}
-
-TEST(StateRestart, ADocumentThatIsNotReplacedDisappearsAfterTheGracePeriod) {
-  World world({.nodes = 3});
-  world.SetState(2, {{"k", "v"}});
-  StartCluster(world);
-  world.UseOldRelease(2, true);
-  world.Restart(2);
-  world.RunFor(kSecond * 9);
-  EXPECT_EQ(ValueAt(world, 0, 2, "k"), "v");
-  EXPECT_EQ(ValueAt(world, 2, 2, "k"), "hidden");
-  world.RunFor(kSecond * 2);
-  EXPECT_TRUE(AllSee(world, 2, "k", "hidden"));
 }
 
 TEST(StateRestart, ANodeWithoutPeersIsReadyAtOnceOnlyOnItsFirstBoot) {

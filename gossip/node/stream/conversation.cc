@@ -179,7 +179,6 @@ absl::Status Conversation::AcceptPreamble(const Preamble& preamble) {
       CheckPreamble(preamble, identity_->cluster(), channel_->peer().identity.name);
   if (!boot_id.ok()) return boot_id.status();
   peer_ = Source{preamble.name, *boot_id};
-  is_peer_first_release_ = preamble.evicted_digest == 0;
   parts_->keys.NoteKeyNumber(preamble);
   parts_->keys.NoteLabels(preamble);
   return absl::OkStatus();
@@ -251,7 +250,7 @@ awaitable<absl::Status> Conversation::HearPreamble(Preamble* theirs) {
 
 awaitable<absl::Status> Conversation::TellEvicted(Preamble* theirs) {
   Preamble own = MakePreamble(*theirs);
-  if (!record_exchange_.AddPart(record(), *theirs, &own)) {
+  if (!record_exchange_.AddPart(record(), &own)) {
     co_return CodedError(
         absl::StatusCode::kResourceExhausted, codes::kStreamMalformed,
         absl::StrCat(peer_.name, " sent too many messages about evicted hosts on one connection"));

@@ -118,14 +118,11 @@ class Conversation {
   bool HasCurrentKeys() const;
 
   const Source& peer() const { return peer_; }
-  // Whether the peer runs release 0.1.0, the only one whose preamble has no digest of evictions.
-  bool is_peer_first_release() const { return is_peer_first_release_; }
   // Whether an end closed the stream in place of offering keys, so a new stream may bring them.
   bool was_closed_at_offers() const { return was_closed_at_offers_; }
   bool is_self() const { return peer_.boot_id == identity_->boot_id(); }
   NodeContext& context() { return parts_->context; }
   NodeCipher& cipher() { return parts_->cipher; }
-  Joiner& joiner() { return parts_->joiner; }
   StreamChannel& channel() { return *channel_; }
 
  private:
@@ -155,7 +152,6 @@ class Conversation {
   std::shared_ptr<StreamChannel> channel_;
   const bool is_server_;
   Source peer_;
-  bool is_peer_first_release_ = false;
   bool was_closed_at_offers_ = false;
   // The key that the other end names as its own, where that is newer than ours: nothing else opens
   // its frames here, so that the first one proves that it has it.

@@ -34,9 +34,7 @@ void Dialer::Perform(const SendStreamPing& action) {
   });
   const auto on_ack =
       context.IfRunning([&context, action](const Source& from, const StreamAck& ack) {
-        const Ack digests = ack.complete.value_or(Ack{ack.nonce, ack.set_hash});
-        context.protocol().HandleStreamReply(SteadyNow(), action, from, digests,
-                                             ack.complete.has_value());
+        context.protocol().HandleStreamReply(SteadyNow(), action, from, ack.complete);
         context.RunActions();
       });
   const auto report = [&context, nonce = action.nonce](const std::exception_ptr& error,

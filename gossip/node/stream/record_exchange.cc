@@ -24,15 +24,14 @@ void RecordExchange::AddDigests(const ClusterRecord& record, Preamble* own) {
 
 bool RecordExchange::NeedsPart(const ClusterRecord& record, const Preamble& theirs) const {
   if (parts_ > 0) return !unsent_.empty() || theirs.more_evicted;
-  // Release de741cc has only evictions, and release 4a81758 has no record.
-  if (theirs.record_digest != 0) return theirs.record_digest != record.Digest();
-  return theirs.evicted_digest != 0 && theirs.evicted_digest != record.evictions().Digest();
+  // A peer that sends no digest would never answer a part.
+  return theirs.evicted_digest != 0 && theirs.record_digest != record.Digest();
 }
 
-bool RecordExchange::AddPart(const ClusterRecord& record, const Preamble& theirs, Preamble* own) {
+bool RecordExchange::AddPart(const ClusterRecord& record, Preamble* own) {
   if (++parts_ > kEvictedPreamblesMax) return false;
   if (parts_ == 1) {
-    unsent_ = theirs.record_digest == 0 ? record.evictions().Text() : record.Text();
+    unsent_ = record.Text();
     shown_evictions_ = record.evictions().Digest();
   }
   own->tells_evicted = true;

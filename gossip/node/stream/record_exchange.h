@@ -22,7 +22,7 @@ class RecordExchange {
   // Whether the client must send a part of its record in reply to the server's latest preamble.
   bool NeedsPart(const ClusterRecord& record, const Preamble& theirs) const;
   // Adds the next part of the record. False if the stream already had too many parts.
-  bool AddPart(const ClusterRecord& record, const Preamble& theirs, Preamble* own);
+  bool AddPart(const ClusterRecord& record, Preamble* own);
   // Whether the peer has, or was sent, every eviction in `record`. A peer that missed one could
   // pass a new key on to the evicted host.
   bool MayOfferKeys(const ClusterRecord& record, const Preamble& theirs) const;

@@ -15,7 +15,6 @@
 
 namespace sotto {
 
-class Joiner;
 class SmallPaths;
 
 struct SessionParts {
@@ -24,7 +23,6 @@ struct SessionParts {
   KeyExchange& keys;
   TrustManager& trust;
   SmallPaths& small_paths;
-  Joiner& joiner;
 
   std::shared_ptr<const SessionParts> Hold() const { return context.Hold(this); }
 };

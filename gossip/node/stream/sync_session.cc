@@ -11,7 +11,6 @@
 #include "crypto/secure_random.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/node/joiner.h"
 #include "gossip/node/stream/sync_events.h"
 #include "gossip/node/stream/sync_state.h"
 #include "gossip/node/stream/sync_tables.h"
@@ -276,17 +275,6 @@ awaitable<StreamAdmission::Place> AwaitSync(std::shared_ptr<Conversation> talk,
   co_return place;
 }
 
-// Release 0.1.0 does not sync when a restarted member answers its ping. Until its routine sync,
-// this node would not list it, and a scheduled key rotation could lock it out. The stream does not
-// show the peer's port, so this node tries its own.
-void DialUnlistedPinger(Conversation& talk) {
-  const Protocol& protocol = talk.context().protocol();
-  const StatementRef& own = protocol.own_alive();
-  if (!talk.is_peer_first_release() || !own || protocol.Find(talk.peer().name)) return;
-  const tcp::endpoint guess(talk.channel().remote().address(), own->alive->addresses.front().port);
-  static_cast<void>(talk.joiner().AddHint(AddressText(guess)));
-}
-
 // Answers one request. OK to go on.
 awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage message,
                                StreamAdmission* admission, StreamAdmission::Place* sync_place,
@@ -328,9 +316,7 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     co_return co_await ApplyStatements(talk, std::move(*told));
   }
   if (const auto* ping = std::get_if<StreamPing>(&message)) {
-    DialUnlistedPinger(*talk);
-    StreamMessage ack =
-        StreamAck{ping->nonce, protocol.set_hash().low, protocol.MakeAck(ping->nonce)};
+    StreamMessage ack = StreamAck{ping->nonce, protocol.MakeAck(ping->nonce)};
     co_return co_await talk->Send(std::move(ack));
   }
   if (const auto* want = std::get_if<WantStatement>(&message)) {

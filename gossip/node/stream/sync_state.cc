@@ -58,9 +58,8 @@ absl::Status UnexpectedStateReply(const std::string& peer, const StreamMessage& 
 
 awaitable<absl::Status> ExchangeState(std::shared_ptr<Conversation> talk) {
   NodeContext& context = talk->context();
-  // The member may have restarted with a release that would never answer.
-  const StatementRef peer = context.protocol().FindBoot(talk->peer().boot_id);
-  if (!peer || (peer->alive->capabilities & kCapabilityState) == 0) co_return absl::OkStatus();
+  // The member may have restarted. The core knows nothing of the new process yet.
+  if (!context.protocol().FindBoot(talk->peer().boot_id)) co_return absl::OkStatus();
   std::optional<StateExchange> request = StateExchange();
   request->control.wants_summary = true;
   while (request) {

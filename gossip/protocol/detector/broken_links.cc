@@ -60,8 +60,7 @@ void BrokenLinks::NoteUnanswered(const MemberEntry& member, Incarnation incarnat
 void BrokenLinks::OnStreamAck(MemberEntry& from) {
   // If probes hang up after a relayed ack, only Retest can find that the link carries just TCP.
   const auto link = links_.find(from.number);
-  const bool is_tcp_only = link != links_.end() && link->second.unanswered >= kPingsBeforeDial &&
-                           FallbackStreams::AllowsHangUp(from);
+  const bool is_tcp_only = link != links_.end() && link->second.unanswered >= kPingsBeforeDial;
   if (is_tcp_only || IsConfirmed(from)) from.probes_since_stream = 0;
   Clear(from);
 }

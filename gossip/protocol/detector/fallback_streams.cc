@@ -16,10 +16,6 @@ constexpr int kPingsBeforeHandshake = 5;
 
 }  // namespace
 
-bool FallbackStreams::AllowsHangUp(const MemberEntry& member) {
-  return (member.alive->alive->capabilities & kCapabilityHangUp) != 0;
-}
-
 bool FallbackStreams::LacksUdp(const MemberEntry& member) const {
   return member.probes_since_stream < member.probes_since_datagram || hearing_.ReliesOnStreams();
 }
@@ -28,7 +24,7 @@ void FallbackStreams::Dial(const MemberEntry& member, uint64_t nonce, Instant ac
   ctx_.actions.push_back(SendStreamPing{member.alive, nonce});
   std::erase_if(streams_,
                 [this](const auto& one) { return ctx_.now - one.second.dialed > kDialRemembered; });
-  if (!AllowsHangUp(member) || !member.knows_us || LacksUdp(member)) return;
+  if (!member.knows_us || LacksUdp(member)) return;
   const Instant waits_until =
       ack_due == Instant::Never() ? ack_due : ctx_.now + (ack_due - ctx_.now) / 8;
   streams_[nonce] = {.member = member.number, .dialed = ctx_.now, .waits_until = waits_until};

@@ -23,7 +23,6 @@ class FallbackStreams {
                   const Hearing& hearing)
       : ctx_(ctx), members_(members), gossip_(gossip), hearing_(hearing) {}
 
-  static bool AllowsHangUp(const MemberEntry& member);
   // Whether the last acks of this member, or of all members, came over streams.
   bool LacksUdp(const MemberEntry& member) const;
   // The stream spends at most an eighth of the time until `ack_due` on waiting.

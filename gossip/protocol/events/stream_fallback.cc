@@ -60,22 +60,20 @@ void StreamFallback::OnStreamAnswer(std::string_view member, std::string_view pe
   if (route != routes_.end() && (route->second.empty() || peer == member)) route->second = peer;
 }
 
-const MemberEntry* StreamFallback::FindCapable(std::string_view name) const {
+const MemberEntry* StreamFallback::FindDialable(std::string_view name) const {
   const MemberEntry* member = host_.members().FindLiving(name);
-  if (!member || !member->alive) return nullptr;
-  const uint64_t shared = member->alive->alive->capabilities & host_.self().identity.capabilities;
-  return (shared & kCapabilityStreamQueries) != 0 ? member : nullptr;
+  return member && member->alive ? member : nullptr;
 }
 
 bool StreamFallback::AddRoute(const std::string& member) {
-  return routes_.size() < kRoutesMax && FindCapable(member) && routes_.try_emplace(member).second;
+  return routes_.size() < kRoutesMax && FindDialable(member) && routes_.try_emplace(member).second;
 }
 
 void StreamFallback::UseRoute(Pending& pending, const std::string& member) {
-  const MemberEntry* target = FindCapable(member);
+  const MemberEntry* target = FindDialable(member);
   if (!target || pending.routes_used == kRoutesMax) return;
   ++pending.routes_used;
-  const MemberEntry* peer = FindCapable(routes_.at(member));
+  const MemberEntry* peer = FindDialable(routes_.at(member));
   Send(pending, member, peer ? peer : target);
 }
 
@@ -83,7 +81,7 @@ void StreamFallback::Search(Pending& pending) {
   std::vector<std::string> silent = own_.Silent(pending.query->hash);
   std::erase(silent, host_.self().name());
   const bool are_all_silent = silent.size() >= host_.members().living().size();
-  std::erase_if(silent, [this](const std::string& member) { return !FindCapable(member); });
+  std::erase_if(silent, [this](const std::string& member) { return !FindDialable(member); });
   host_.rng().Shuffle(std::span<std::string>(silent));
   if (silent.size() <= kSearchesMax) {
     for (const std::string& member : silent) AddRoute(member);
@@ -101,7 +99,7 @@ void StreamFallback::Search(Pending& pending) {
   for (const std::string& member : silent) {
     if (routes_.contains(member)) routes_[member].clear();
     // A dial over a broken link fails only after the query has ended, so both start together.
-    Send(pending, member, FindCapable(member));
+    Send(pending, member, FindDialable(member));
     Send(pending, member, PickRelay(member));
   }
 }
@@ -113,7 +111,7 @@ const MemberEntry* StreamFallback::PickRelay(const std::string& member) {
   const MemberEntry* without_udp = nullptr;
   for (size_t i = 0; i < living.size(); ++i) {
     const MemberEntry* relay = living[(first + i) % living.size()];
-    if (relay->suspicion || relay->name == member || !FindCapable(relay->name)) continue;
+    if (relay->suspicion || relay->name == member || !FindDialable(relay->name)) continue;
     const auto route = routes_.find(relay->name);
     if (route == routes_.end()) return relay;
     if (route->second == relay->name) without_udp = relay;

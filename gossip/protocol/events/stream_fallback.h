@@ -46,7 +46,7 @@ class StreamFallback {
   };
 
   // Null unless the member is live, and both it and this node support stream queries.
-  const MemberEntry* FindCapable(std::string_view name) const;
+  const MemberEntry* FindDialable(std::string_view name) const;
   // False if the member has a route already, or cannot get one.
   bool AddRoute(const std::string& member);
   void UseRoute(Pending& pending, const std::string& member);

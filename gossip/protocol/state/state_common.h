@@ -43,6 +43,7 @@ inline bool IsNewer(const StateSummaryEntry& a, const StateSummaryEntry& b) {
   return std::tie(a.version, a.head) > std::tie(b.version, b.head);
 }
 
+// A member without the bit never answers, so waiting for it would keep this node from being ready.
 inline bool SupportsState(const MemberEntry& member) {
   return member.alive && (member.alive->alive->capabilities & kCapabilityState) != 0;
 }

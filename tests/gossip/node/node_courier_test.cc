@@ -596,12 +596,6 @@ class Liar {
   absl::StatusOr<Preamble> Accept(Texts words) {
     return Run(Talk(acceptor_.accept(), true, std::move(words)));
   }
-  // Pings the node on a stream from the address `from`, as release 0.1.0 does.
-  absl::Status Ping(const Node& node, const std::string& from) {
-    tcp::socket socket(io_, {asio::ip::make_address(from), 0});
-    socket.connect({asio::ip::make_address("127.0.0.1"), node.View()->bound.front().port});
-    return Run(SendPing(std::move(socket), node.View()->boot_id));
-  }
   // Why the stream ended: STREAM_TIMEOUT if the node did not end it.
   const std::string& end() const { return end_; }
 
@@ -620,22 +614,6 @@ class Liar {
     auto tls = TlsContext::Create(*credentials, *trust, kAlpnSync, std::time(nullptr));
     channel_ = StreamChannel::Create(std::move(socket), *tls, is_server, "");
     co_return co_await channel_->Handshake();
-  }
-
-  asio::awaitable<absl::Status> SendPing(tcp::socket socket, BootId peer) {
-    absl::Status status = co_await Handshake(std::move(socket), false);
-    if (status.ok()) status = (co_await channel_->ReadPreamble()).status();
-    if (status.ok()) status = co_await channel_->WritePreamble(EncodePreamble(preamble_));
-    if (status.ok()) status = ring_.Install(who_.keys[0]);
-    if (!status.ok()) co_return status;
-    const BootId own = CheckPreamble(preamble_, who_.cluster, who_.name).value();
-    channel_->BeginSealed(
-        StreamSealer::Create(who_.keys[0], own, peer, StreamSequences().Next()).value(),
-        std::make_unique<StreamOpener>(&ring_, own, peer));
-    std::string ping = EncodeStreamMessage(StreamPing{1}).value();
-    status = co_await channel_->Write(std::move(ping));
-    if (status.ok()) status = (co_await channel_->Read()).status();
-    co_return status;
   }
 
   asio::awaitable<absl::StatusOr<Preamble>> Talk(tcp::socket socket, bool is_server, Texts words) {
@@ -657,23 +635,11 @@ class Liar {
 
   const NodeOptions who_;
   Preamble preamble_;
-  Keyring ring_;
   asio::io_context io_{1};
   tcp::acceptor acceptor_{io_, {asio::ip::make_address("127.0.0.1"), 0}};
   std::shared_ptr<StreamChannel> channel_;
   std::string end_;
 };
-
-// The key schedule must know such a member, because it cannot receive keys.
-TEST_F(NodeCourierTest, ANodeDialsAnUnlistedMemberOfTheFirstReleaseThatPingsIt) {
-  const Keeper a = Begin("a", {1});
-  NodeOptions options = OptionsOf("old", {1});
-  options.bind = {absl::StrCat("127.0.0.2:", a.node->View()->bound.front().port)};
-  const Keeper old{nullptr, Start(options)};
-  ASSERT_TRUE(Eventually([&] { return Alive(*a.node) == 1; }));
-  ASSERT_EQ(Liar(options).Ping(*a.node, "127.0.0.2"), absl::OkStatus());
-  EXPECT_TRUE(Meet(a, old));
-}
 
 TEST_F(NodeCourierTest, MoreOrLongerOffersThanAPreambleMayHoldAreNotTaken) {
   const Keeper a = Begin("a", {1});

@@ -44,7 +44,7 @@ void CoreDriver::Receive(std::string_view from, Packet packet, uint32_t life) {
 
 void CoreDriver::AnswerByStream(const SendStreamPing& ping) {
   core.HandleStreamReply(now, ping, {ping.to->subject, ping.to->alive->boot_id},
-                         core.MakeAck(ping.nonce), /*is_complete=*/true);
+                         core.MakeAck(ping.nonce));
 }
 
 void CoreDriver::RunUntil(Instant at) {

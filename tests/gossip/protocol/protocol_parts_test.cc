@@ -271,15 +271,9 @@ class FallbackStreamsPart : public ProberPart {
  protected:
   void SetUp() override {
     Activate();
-    Announce(kCapabilityHangUp);
     target.knows_us = true;
   }
 
-  void Announce(uint64_t capabilities) {
-    StatementDraft draft{StatementKind::kAlive, "target", kFirst, {}};
-    draft.capabilities = capabilities;
-    members.AdoptAlive(target, FakeSign(draft, MakeFakeProcess("target")));
-  }
   // Runs a probe until it dials, and returns its nonce.
   uint64_t Dial() {
     prober.StartProbe(target);
@@ -352,13 +346,6 @@ TEST_F(FallbackStreamsPart, FetchesARefutationAtOnceEvenAfterAnAck) {
   members.Apply(target, SuspectBy("relay", "target"));
   suspicions.Suspect(target, "relay");
   EXPECT_EQ(TimeUntilHandshake(nonce), Duration());
-  prober.OnAck(target, nonce);
-  EXPECT_EQ(TimeUntilHandshake(nonce), Duration());
-}
-
-TEST_F(FallbackStreamsPart, NeverHangsUpOnAnOlderRelease) {
-  Announce(kCapabilityStreamQueries);
-  const uint64_t nonce = Dial();
   prober.OnAck(target, nonce);
   EXPECT_EQ(TimeUntilHandshake(nonce), Duration());
 }

@@ -494,14 +494,12 @@ TEST(ProtocolQueries, OpenUserQueriesLeaveRoomForTheAgent) {
   EXPECT_EQ(me.queries[0].name, "_sotto/keys");
 }
 
-// Starts `me` among the members m0, m1 and so on. All support stream queries.
-void StartWithStreamQueries(CoreDriver& me, int members) {
-  me.core.EnableStreamQueries();
+// Starts `me` among the members m0, m1 and so on.
+void StartAmong(CoreDriver& me, int members) {
   me.core.Start(me.now);
   me.Settle();
   for (int i = 0; i < members; ++i) {
     StatementDraft draft{StatementKind::kAlive, "m" + std::to_string(i), Inc(1), {}};
-    draft.capabilities = kCapabilityStreamQueries;
     me.core.HandleStatement(me.now, testing::FakeSign(draft, me.Peer(draft.subject)));
     me.Answer(draft.subject);
   }
@@ -511,7 +509,7 @@ void StartWithStreamQueries(CoreDriver& me, int members) {
 TEST(ProtocolQueries, StreamsAreBoundedAmongThousands) {
   constexpr int kMembers = 2'000;
   CoreDriver me({.start = false});
-  StartWithStreamQueries(me, kMembers);
+  StartAmong(me, kMembers);
   const auto count_streams = [&](int silent) {
     me.stream_queries.clear();
     const Hash256 id = AskAll(me, Ask("_sotto/keys", Duration::Seconds(4)));
@@ -532,7 +530,7 @@ TEST(ProtocolQueries, StreamsAreBoundedAmongThousands) {
 
 TEST(ProtocolQueries, AStreamIsNeededOnlyUntilTheAnswerOrTheEnd) {
   CoreDriver me({.start = false});
-  StartWithStreamQueries(me, 2);
+  StartAmong(me, 2);
   const Hash256 id = AskAll(me, Ask("_sotto/keys", Duration::Seconds(4)));
   me.Tell("m0", AnswerOf("m0", id, "me"));
   EXPECT_FALSE(me.core.AwaitsAnswer(id, "m0"));
@@ -541,11 +539,9 @@ TEST(ProtocolQueries, AStreamIsNeededOnlyUntilTheAnswerOrTheEnd) {
   EXPECT_FALSE(me.core.AwaitsAnswer(id, "m1"));
 }
 
-TEST(ProtocolQueries, UserQueriesAndOlderMembersGetNoStream) {
+TEST(ProtocolQueries, UserQueriesGetNoStream) {
   CoreDriver me({.start = false});
-  StartWithStreamQueries(me, 1);
-  me.Meet("old");
-  me.Answer("old");
+  StartAmong(me, 1);
   AskAll(me, Ask("load"));
   AskAll(me, Ask("_sotto/keys"));
   me.RunFor(Duration::Seconds(5));
@@ -556,7 +552,7 @@ TEST(ProtocolQueries, UserQueriesAndOlderMembersGetNoStream) {
 
 TEST(ProtocolQueries, OnlyAnAgentQueryFromItsSignerIsRelayedOverAStream) {
   CoreDriver me({.start = false});
-  StartWithStreamQueries(me, 3);
+  StartAmong(me, 3);
   const auto relays = [&](const StatementRef& query, std::string_view member) {
     return me.core.HandleStreamQuery(me.now, {"m0", {}}, query, member).relay_to != nullptr;
   };
@@ -571,7 +567,7 @@ TEST(ProtocolQueries, OnlyAnAgentQueryFromItsSignerIsRelayedOverAStream) {
 
 TEST(ProtocolQueries, AStreamAnswerMovesTheClockOnlyALittle) {
   CoreDriver me({.start = false});
-  StartWithStreamQueries(me, 1);
+  StartAmong(me, 1);
   const uint64_t before = me.core.event_clock();
   me.core.HandleStreamAnswer(me.now, {"m0", {}}, nullptr, uint64_t{1} << 31);
   EXPECT_EQ(me.core.event_clock(), before + 65'536);

@@ -330,7 +330,7 @@ TEST(StreamMessageTest, EachKindGoesThereAndBack) {
       WantCertificates{{HashOf(1), HashOf(2)}},
       CertificateBundle{{std::string(464, 'c')}},
       StreamPing{~0ull},
-      StreamAck{3, 4, Ack{3, 4, 5, 6, true}},
+      StreamAck{3, Ack{3, 4, 5, 6, true}},
       StreamBusy{2'000},
       WantStatement{"gw-1"},
       StreamStatements{{}},

@@ -251,8 +251,7 @@ class Stream {
     if (theirs.record.tells_evicted) client.LearnRecord(theirs.record.evicted);
     client_.Prepare(server, &theirs);
     if (client.courier() != nullptr && client_.exchange.NeedsPart(client.record(), theirs.record)) {
-      return client_.exchange.AddPart(client.record(), theirs.record, &own.record) ? &server_
-                                                                                   : nullptr;
+      return client_.exchange.AddPart(client.record(), &own.record) ? &server_ : nullptr;
     }
     own.wants_keys = LacksKeyOf(client, theirs);
     return client_.AddOffers(theirs) ? &server_ : nullptr;
@@ -265,7 +264,7 @@ class Stream {
       server.LearnRecord(theirs.record.evicted);
       server_.Prepare(client, &theirs);
       Preamble* const own = &server_.sent.record;
-      return server_.exchange.AddPart(server.record(), theirs.record, own) ? &client_ : nullptr;
+      return server_.exchange.AddPart(server.record(), own) ? &client_ : nullptr;
     }
     TakeOffers(server, client, theirs);
     if (!theirs.wants_keys) return Sync(client, server);

@@ -173,7 +173,7 @@ std::vector<StreamMessage> RepliesTo(const StreamMessage& message, Members& memb
     return {std::move(bundle)};
   }
   if (const auto* ping = std::get_if<StreamPing>(&message)) {
-    return {StreamAck{ping->nonce, members.hash().low, members.AckOf(ping->nonce)}};
+    return {StreamAck{ping->nonce, members.AckOf(ping->nonce)}};
   }
   if (const auto* state = std::get_if<StateRows>(&message)) return {AnswerState(*state, members)};
   if (std::holds_alternative<SyncTombstones>(message)) return {SyncTombstones()};

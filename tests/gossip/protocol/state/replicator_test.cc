@@ -90,6 +90,13 @@ TEST_F(ReplicatorTest, AForgedDocumentInASyncIsRejected) {
   EXPECT_EQ(d_.core.counters().state_rejected, 1u);
 }
 
+TEST_F(ReplicatorTest, AMemberWithoutTheCapabilityIsNotAskedForState) {
+  d_.Meet("stateless");
+  d_.Receive("stateless", {{}, {HeadOf("owner", 1, {{"k", "v"}})}});
+  d_.RunFor(Duration::Seconds(1));
+  EXPECT_EQ(SyncTargets(), "owner ");
+}
+
 TEST_F(ReplicatorTest, AReplayChangesNothing) {
   Write(2, "new");
   Write(1, "old");
