@@ -52,11 +52,13 @@ class KeyCourier {
 
   // What the node is to hold now.
   virtual KeySet Keys() = 0;
+  // Whether the key may pass to some member that lacks it.
+  virtual bool MayPass(KeyId id) = 0;
   // The key as it may pass to a certified member that lacks it; empty: it may not. Nor does one of
   // more than kPreambleOfferBytesMax.
-  virtual std::string Offer(KeyId id) = 0;
-  // What a certified member handed over. OK: Keys() has it now.
-  virtual absl::Status Take(std::string_view wrapped) = 0;
+  virtual std::string OfferTo(KeyId id, const KeyPeer& peer) = 0;
+  // What a certified member handed over, with the labels of its preamble. OK: Keys() has it now.
+  virtual absl::Status TakeLabelled(std::string_view wrapped, std::string_view labels) = 0;
   // A member seals with this key, which we hold and whose generation is higher than that of our own
   // sealing key. True: Keys() seals with it now.
   virtual bool UseNewer(KeyId id) = 0;
@@ -68,10 +70,6 @@ class KeyCourier {
 
   // ---- where hosts have a store each (docs/internals/rotation.md) -------------------------------
 
-  // Whether the key may pass to some member that lacks it.
-  virtual bool MayPass(KeyId id) { return !Offer(id).empty(); }
-  // As Offer, for this member.
-  virtual std::string OfferTo(KeyId id, const KeyPeer& /*peer*/) { return Offer(id); }
   // What this node says of itself as KeyPeer::known; at most kPreambleKnownKeysMax.
   virtual std::vector<KeyId> KnownKeys() { return {}; }
   // The key's place in the order that all members share; 0: not known.
@@ -94,10 +92,6 @@ class KeyCourier {
   virtual std::string Labels() { return {}; }
   // The labels of a peer that has shown only its certificate. The courier authenticates them.
   virtual void OnLabels(std::string_view /*labels*/) {}
-  // As Take, with the labels of the preamble that carried the key.
-  virtual absl::Status TakeLabelled(std::string_view wrapped, std::string_view /*labels*/) {
-    return Take(wrapped);
-  }
   // A hash of the key history. 0: this courier keeps none, and the next two are not called.
   virtual uint64_t HistoryDigest() { return 0; }
   // The history for a member whose own has `digest`. It travels encrypted under the cluster key.

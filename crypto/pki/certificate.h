@@ -55,11 +55,8 @@ class Certificate {
   // certificates. Identity, IsSelfIssued, SerialHex, the *Text methods, ToPem, SignerOf and
   // TrustStore::Verify then parse the DER on each call. A CA certificate is returned unchanged. So
   // is a certificate whose key is not P-256 or Ed25519 in the standard encoding.
-  //
-  // The second parameter has no effect. It remains for programs written for 0.2.0.
   static std::shared_ptr<const Certificate> Compact(
-      const std::shared_ptr<const Certificate>& certificate,
-      const std::shared_ptr<const std::string>& unused = nullptr);
+      const std::shared_ptr<const Certificate>& certificate);
   ~Certificate();
 
   // INVALID_ARGUMENT CERT_NO_IDENTITY: no sotto URI, more than one, or a malformed one; a CN-only

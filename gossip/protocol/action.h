@@ -73,7 +73,6 @@ struct StartSync {
 
 // Send this ping over a stream, beside the indirect probes. An answer goes to HandleStreamReply, a
 // stream that this machine did not let out to HandleStreamUnsent; silence needs no report.
-// It is no alternative of Action, because programs built on a release may visit all of those.
 struct SendStreamPing {
   StatementRef to;
   uint64_t nonce = 0;
@@ -160,9 +159,9 @@ struct StreamQueryStep {
 };
 
 using Action = std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing,
-                            EmitEvent, MeasuredRtt, PingAnswered, DeliverDatagram, DeliverUserEvent,
-                            DeliverQuery, QueryReplied, QueryEnded, LeaveFinished, StateChanged,
-                            StateReady, DeliverLeaseDatagram>;
+                            SendStreamQuery, EmitEvent, MeasuredRtt, PingAnswered, DeliverDatagram,
+                            DeliverUserEvent, DeliverQuery, QueryReplied, QueryEnded, LeaveFinished,
+                            StateChanged, StateReady, DeliverLeaseDatagram>;
 
 }  // namespace sotto
 

@@ -52,10 +52,8 @@ void Protocol::HandleBootPersistFailed(Instant now, uint32_t boot_number) {
 void Protocol::HandleStreamReply(Instant now, const SendStreamPing& ping, const Source& from,
                                  const Ack& ack) {
   router_->At(now).OnStreamReply(ping, from, ack.set_hash);
-  HandleStreamDigests(now, from, ack);
+  router_->OnStreamDigests(from, ack);
 }
-
-void Protocol::HandleStreamAck(Instant now, uint64_t nonce) { router_->At(now).OnStreamAck(nonce); }
 
 StatementRef Protocol::AccusationForStream(std::string_view member) const {
   const MemberEntry* entry = router_->members.FindLiving(member);
@@ -74,10 +72,6 @@ std::vector<StatementRef> Protocol::AccusationsForStream(std::string_view member
     if (accusations.size() >= limit) break;
   }
   return accusations;
-}
-
-void Protocol::HandleStreamDigests(Instant now, const Source& from, const Ack& ack) {
-  router_->At(now).OnStreamDigests(from, ack);
 }
 
 Ack Protocol::MakeAck(uint64_t nonce) const { return router_->MakeAck(nonce); }
@@ -184,10 +178,6 @@ Say Protocol::PrepareQuery(Instant now, const QueryRequest& request) {
 
 Say Protocol::PrepareAnswer(Instant now, const Hash256& query, std::string_view payload) {
   return router_->At(now).queries.PrepareAnswer(query, payload);
-}
-
-std::vector<SendStreamQuery> Protocol::TakeStreamQueries() {
-  return router_->queries.TakeStreamQueries();
 }
 
 StreamQueryStep Protocol::HandleStreamQuery(Instant now, const Source& from,

@@ -81,12 +81,9 @@ class Protocol {
   void HandleBootPersisted(Instant now, uint32_t boot_number);
   void HandleBootPersistFailed(Instant now, uint32_t boot_number);
   // The ack of `ping`. If the member has restarted, `from` is not the process that was probed.
+  // A node without UDP compares the digests to find what it has missed.
   void HandleStreamReply(Instant now, const SendStreamPing& ping, const Source& from,
                          const Ack& ack);
-  // The two steps of HandleStreamReply, for a driver that has compared the boot ids itself.
-  // A node without UDP compares the digests to find what it has missed.
-  void HandleStreamAck(Instant now, uint64_t nonce);
-  void HandleStreamDigests(Instant now, const Source& from, const Ack& ack);
   // The reply to a ping over a stream.
   Ack MakeAck(uint64_t nonce) const;
   // The accusation of `member`, or null unless it is suspect. After an ack over a stream, the
@@ -199,8 +196,6 @@ class Protocol {
   Say PrepareAnswer(Instant now, const Hash256& query, std::string_view payload);
 
   // ---- queries over streams ---------------------------------------------------------------------
-  // Call it after TakeActions() has returned nothing.
-  std::vector<SendStreamQuery> TakeStreamQueries();
   // `from` requests the answer of `member` to a verified query.
   StreamQueryStep HandleStreamQuery(Instant now, const Source& from, const StatementRef& query,
                                     std::string_view member);

@@ -294,10 +294,7 @@ void World::Drain(Node& node) {
   constexpr int kRoundsMax = 1000;
   for (int round = 0; node.core; ++round) {
     std::vector<Action> actions = node.core->TakeActions();
-    if (actions.empty()) {
-      for (const auto& request : node.core->TakeStreamQueries()) QueryOverStream(node, request);
-      return;
-    }
+    if (actions.empty()) return;
     if (round == kRoundsMax) return Fail("beyond a limit", "its actions never end", {node.index});
     for (Action& action : actions) CarryOut(node, action);
   }
@@ -314,6 +311,8 @@ void World::CarryOut(Node& node, Action& action) {
     Dial(node, *start);
   } else if (auto* ping = std::get_if<SendStreamPing>(&action)) {
     StreamPing(node, *ping);
+  } else if (auto* query = std::get_if<SendStreamQuery>(&action)) {
+    QueryOverStream(node, *query);
   } else if (auto* emit = std::get_if<EmitEvent>(&action)) {
     Tell(node, emit->event);
   } else if (std::holds_alternative<LeaveFinished>(action)) {

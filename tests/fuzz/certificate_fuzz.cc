@@ -41,7 +41,5 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string expected = Describe(**from_file);
   SOTTO_CHECK(Describe(**from_network) == expected);
   SOTTO_CHECK(Describe(*sotto::Certificate::Compact(*from_network)) == expected);
-  const auto base = std::make_shared<const std::string>(data + size / 2, data + size);
-  SOTTO_CHECK(Describe(*sotto::Certificate::Compact(*from_network, base)) == expected);
   return 0;
 }

@@ -12,24 +12,10 @@ function(sotto_write_if_changed path text)
   file(WRITE "${path}" "${text}")
 endfunction()
 
-# Writes <sotto/...>, every header that a release installed, and all that these include.
+# Writes <sotto/...> and all that these include.
 function(sotto_write_public_headers destination)
   set(entry_directory tools/package/include/sotto)
-  set(released "${PROJECT_SOURCE_DIR}/tools/package/released_headers.txt")
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${released}")
   sotto_glob(pending "${entry_directory}/*.h")
-
-  file(STRINGS "${released}" rows REGEX "^[^#]")
-  foreach(row IN LISTS rows)
-    string(REPLACE " " ";" paths "${row}")
-    list(GET paths 0 old)
-    list(GET paths -1 new)
-    list(APPEND pending "${new}")
-    if(NOT old STREQUAL new)
-      sotto_write_if_changed("${destination}/sotto/${old}"
-                             "// This header has moved.\n#include \"sotto/${new}\"\n")
-    endif()
-  endforeach()
 
   set(own_include "\n#include \"((cmd|crypto|gossip|store)/[^\"]+)\"")
   set(done "")

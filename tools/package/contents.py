@@ -10,7 +10,6 @@ from typing import Iterable, NamedTuple, Tuple
 # Public headers; whatever they include goes along.
 FACE = "tools/package/include"
 OURS = ("cmd", "crypto", "gossip", "store")
-RELEASED_HEADERS = "tools/package/released_headers.txt"
 
 # With these, a Bazel workspace downloads nothing: where they lie in the tree, and in a prefix.
 RULES = "tools/bazel"
@@ -99,22 +98,10 @@ def headers(root: str, library: Library, compiler: str = "g++") -> list[str]:
                    for path in _reached(root, f"{FACE}/{header}", compiler)})
 
 
-def released_headers(root: str) -> dict[str, str]:
-    """{path in a release: path today}"""
-    with open(os.path.join(root, RELEASED_HEADERS), encoding="utf-8") as file:
-        rows = [line.split() for line in file if not line.startswith("#")]
-    return {row[0]: row[-1] for row in rows}
-
-
 def header_files(root: str) -> dict[str, str]:
-    """{path in the prefix: text} of today's public headers, and of those of every release."""
+    """{path in the prefix: text} of the public headers, and of all that they include."""
     paths = {path for library in LIBRARIES for path in headers(root, library)}
     files = {}
-    for old, new in released_headers(root).items():
-        if new not in paths:
-            paths |= _reached(root, new)
-        if old != new:
-            files[installed_header(old)] = f'// This header has moved.\n#include "sotto/{new}"\n'
     for path in sorted(paths):
         with open(os.path.join(root, path), encoding="utf-8") as file:
             files[installed_header(path)] = installed_text(file.read())

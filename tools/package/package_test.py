@@ -66,12 +66,9 @@ class Contents(unittest.TestCase):
             for name in re.findall(r'#include "([^"]+)"', text):
                 self.assertTrue(name in places or name.startswith("absl/"), f"{path}: {name}")
 
-    def test_every_header_of_a_release_compiles_from_an_installation(self):
-        released = contents.released_headers(ROOT)
-        self.assertEqual(released["store/node_files.h"], "cmd/agent/node_files.h")
-        # The first include shows that an old path still declares its names.
-        source = "#include <sotto/store/node_files.h>\nusing sotto::LoadNodeFiles;\n"
-        source += "".join(f"#include <sotto/{path}>\n" for path in released)
+    def test_the_public_headers_compile_from_an_installation(self):
+        source = "".join(f"#include <{path}>\n" for library in contents.LIBRARIES
+                         for path in library.headers)
         with tempfile.TemporaryDirectory() as folder:
             prefix.install(folder, [prefix.Entry(place, text.encode()) for place, text
                                     in contents.header_files(ROOT).items()], "0")
@@ -79,12 +76,6 @@ class Contents(unittest.TestCase):
                 ["g++", "-std=c++20", "-fsyntax-only", "-Iinclude", "-x", "c++", "-"], cwd=folder,
                 input=source, check=False, text=True, capture_output=True)
         self.assertEqual(done.returncode, 0, done.stderr)
-
-    def test_the_list_of_released_headers_covers_the_installation(self):
-        listed = set(map(contents.installed_header, contents.released_headers(ROOT)))
-        public = {f"include/{path}" for library in contents.LIBRARIES for path in library.headers}
-        self.assertEqual(set(contents.header_files(ROOT)) - public - listed, set(),
-                         f"add these to {contents.RELEASED_HEADERS}")
 
     def test_a_face_that_does_not_compile_is_an_error(self):
         broken = contents.LIBRARIES[0]._replace(headers=("sotto/nothing.h",))

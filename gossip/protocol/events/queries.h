@@ -28,7 +28,6 @@ class Queries final : public Extension {
   Say PrepareAnswer(const Hash256& query, std::string_view payload);
 
   // As the Protocol methods for queries over streams.
-  std::vector<SendStreamQuery> TakeStreamQueries() { return fallback_.TakeRequests(); }
   StreamQueryStep OnStreamQuery(std::string_view peer, const StatementRef& query,
                                 std::string_view member);
   StreamQueryStep PollStreamQuery(const Hash256& query);

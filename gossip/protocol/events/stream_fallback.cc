@@ -122,7 +122,7 @@ const MemberEntry* StreamFallback::PickRelay(const std::string& member) {
 void StreamFallback::Send(const Pending& pending, const std::string& member,
                           const MemberEntry* peer) {
   if (!peer || !host_.self().IsActive()) return;
-  requests_.push_back({peer->alive, pending.query, member, pending.deadline});
+  host_.Output(SendStreamQuery{peer->alive, pending.query, member, pending.deadline});
 }
 
 }  // namespace sotto

@@ -10,7 +10,6 @@
 #include <map>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "gossip/protocol/events/query_tables.h"
@@ -35,7 +34,6 @@ class StreamFallback {
   void OnStreamAnswer(std::string_view member, std::string_view peer);
   // The member has answered in a datagram, or is no longer live.
   void DropRoute(std::string_view member) { routes_.erase(std::string(member)); }
-  std::vector<SendStreamQuery> TakeRequests() { return std::exchange(requests_, {}); }
 
  private:
   struct Pending {
@@ -57,7 +55,6 @@ class StreamFallback {
   ExtensionHost& host_;
   const OwnQueries& own_;
   std::map<Hash256, Pending> pending_;
-  std::vector<SendStreamQuery> requests_;
   // For each member that did not answer over UDP: the peer whose stream brought its answer. That is
   // the member or a relay. It is empty until an answer arrives.
   std::map<std::string, std::string, std::less<>> routes_;

@@ -65,13 +65,14 @@ class FakeCourier : public KeyCourier {
     const std::lock_guard lock(mutex_);
     return {keys_, sealing_->id()};
   }
-  std::string Offer(KeyId id) override {
+  bool MayPass(KeyId id) override { return !OfferTo(id, {}).empty(); }
+  std::string OfferTo(KeyId id, const KeyPeer&) override {
     const std::lock_guard lock(mutex_);
     const ClusterKeyRef key = Find(id);
     if (!key || key->generation() < sealing_->generation()) return {};
     return offer_bytes == 0 ? Wrapped(key->generation()) : std::string(offer_bytes, 'w');
   }
-  absl::Status Take(std::string_view wrapped) override {
+  absl::Status TakeLabelled(std::string_view wrapped, std::string_view) override {
     const std::lock_guard lock(mutex_);
     taken_.emplace_back(wrapped);
     if (evictions < evictions_for_keys) took_too_early = true;

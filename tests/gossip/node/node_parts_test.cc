@@ -306,8 +306,9 @@ struct DigitCourier : KeyCourier {
   }
 
   KeySet Keys() override { return set; }
-  std::string Offer(KeyId id) override { return ToString(id); }
-  absl::Status Take(std::string_view wrapped) override {
+  bool MayPass(KeyId id) override { return !OfferTo(id, {}).empty(); }
+  std::string OfferTo(KeyId id, const KeyPeer&) override { return ToString(id); }
+  absl::Status TakeLabelled(std::string_view wrapped, std::string_view) override {
     if (wrapped.size() != 1) return absl::InvalidArgumentError("not a digit");
     set.keys.push_back(Key(static_cast<uint8_t>(wrapped[0] - '0')));
     return absl::OkStatus();

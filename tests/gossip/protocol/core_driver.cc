@@ -61,7 +61,6 @@ void CoreDriver::Settle() {
        actions = core.TakeActions()) {
     for (const Action& action : actions) Do(action);
   }
-  for (const SendStreamQuery& request : core.TakeStreamQueries()) stream_queries.push_back(request);
 }
 
 void CoreDriver::Do(const Action& action) {
@@ -86,6 +85,8 @@ void CoreDriver::Do(const Action& action) {
     syncs.push_back({now, *sync, true});
   } else if (const auto* ping = std::get_if<SendStreamPing>(&action)) {
     stream_pings.push_back(*ping);
+  } else if (const auto* query = std::get_if<SendStreamQuery>(&action)) {
+    stream_queries.push_back(*query);
   } else if (const auto* measured = std::get_if<MeasuredRtt>(&action)) {
     measured_rtts.push_back(*measured);
   } else if (const auto* pong = std::get_if<PingAnswered>(&action)) {

@@ -84,8 +84,6 @@ class KeyGossip final : public KeyCourier {
   void Begin(Node* node, const LogSink& log) override { parts_.scheduler.Begin(node, log); }
   void Stop() override { parts_.scheduler.Stop(); }
   KeySet Keys() override;
-  std::string Offer(KeyId id) override { return OfferTo(id, {}); }
-  absl::Status Take(std::string_view wrapped) override { return TakeLabelled(wrapped, {}); }
   absl::Status TakeLabelled(std::string_view wrapped, std::string_view labels) override;
   std::string Labels() override { return parts_.ledger.ExportLabels(); }
   void OnLabels(std::string_view labels) override;
