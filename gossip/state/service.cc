@@ -24,7 +24,7 @@ constexpr size_t kLabelKeyBytesMax = 63;
 constexpr size_t kLabelValueBytesMax = 128;
 constexpr size_t kHealthBytes = 20;  // the longest status and the longest reason fit
 constexpr std::string_view kLabelField = "label.";
-// Release 0.2.0 skips this field. It would reject the record for such a key in a label field.
+// For the keys that IsOriginalLabelKey rejects. Stored and signed records have both fields.
 constexpr std::string_view kWideLabelField = "meta.";
 
 constexpr std::string_view kStatusWords[] = {"passing", "failing", "draining"};
@@ -188,14 +188,6 @@ absl::Status ValidateService(const Service& service) {
     SOTTO_RETURN_IF_ERROR(ValidateServiceLabel(key, value));
   }
   return ValidateServiceTags(service.tags);
-}
-
-bool HasOnlyOriginalNames(const Service& service) {
-  return service.name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") ==
-             std::string::npos &&
-         service.id.find(':') == std::string::npos &&
-         std::ranges::all_of(service.labels,
-                             [](const auto& label) { return IsOriginalLabelKey(label.first); });
 }
 
 std::string ServiceKey(std::string_view id) { return std::string(kServiceKeyPrefix).append(id); }

@@ -73,8 +73,6 @@ absl::Status ValidateServiceLabel(std::string_view key, std::string_view value);
 // 1 to kServiceTagBytesMax bytes of UTF-8 without ASCII control characters.
 absl::Status ValidateServiceTag(std::string_view tag);
 absl::Status ValidateService(const Service& service);
-// Whether release 0.2.0 accepts the name, the id and the label keys of a valid service.
-bool HasOnlyOriginalNames(const Service& service);
 
 std::string ServiceKey(std::string_view id);
 // `service` must be valid. The length depends on neither the status nor the reason, so a change of

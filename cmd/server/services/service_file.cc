@@ -28,11 +28,7 @@ constexpr char kOperatorDrainsEnd[] = R"("})";
 
 constexpr char kHostDrainedMark[] = " drained";
 
-std::string WrapServiceLine(const std::string& line) {
-  return absl::StrCat(std::string(kWrapperStart), api::JsonLine(boost::json::value(line)), "}");
-}
-
-// Returns any other line unchanged.
+// Releases up to 0.9.0 wrapped some lines. Returns any other line unchanged.
 std::string UnwrapServiceLine(const std::string& line) {
   if (!line.starts_with(kWrapperStart)) return line;
   const auto json = api::ParseJson(line.substr(line.find('{')));
@@ -116,8 +112,7 @@ absl::Status ServiceFile::Save(const StoredServices& services, bool with_health)
         service.IsFromConfig() ? "config " : "api ", service.draining ? "draining " : "serving ",
         with_health ? absl::StrCat(health, " ", service.ttl_left.millis()) : "- 0", " ",
         api::JsonLine(definition));
-    absl::StrAppend(&body, HasOnlyOriginalNames(RecordOf(stored)) ? line : WrapServiceLine(line),
-                    "\n");
+    absl::StrAppend(&body, line, "\n");
   }
   return file_.Save(body);
 }

@@ -22,6 +22,7 @@
 
 #include "cmd/agent/document/document_file.h"
 #include "cmd/server/services/process_reports.h"
+#include "cmd/server/services/service_file.h"
 #include "cmd/server/services/state_sync_watch.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
@@ -522,6 +523,23 @@ TEST_F(Registry, ARestartRenewsNoTtlAndTheFirstFailureCounts) {
   Start();
   EXPECT_TRUE(Becomes("job", "ttl_expired"));
   EXPECT_TRUE(Becomes("web", "refused"));
+}
+
+TEST_F(Registry, AWrappedLineIsReadAndWrittenBackPlainly) {
+  const std::string body =
+      "running\n"
+      R"(config serving - 0 {"name":"sotto-wrapped","port":1,"line":)"
+      R"("api serving - 0 {\"name\":\"web\",\"id\":\"a:1\",\"port\":80}"})"
+      "\n";
+  SOTTO_ASSERT_OK(RecoverableFile(Dir(), StateFile::kServices).Save(body));
+  ServiceFile file(Dir(), {"a", [] { return 0; }});
+  const StoredServices loaded = file.Load(IgnoreLog);
+  ASSERT_TRUE(loaded.instances.contains("a:1"));
+  SOTTO_ASSERT_OK(file.Save(loaded, /*with_health=*/false));
+  std::string text;
+  std::getline(std::ifstream(Dir() + "/services"), text, '\0');
+  EXPECT_THAT(text, ::testing::HasSubstr("\napi serving - 0 {"));
+  EXPECT_TRUE(file.Load(IgnoreLog).instances.contains("a:1"));
 }
 
 // A save for a restart reads the uptime, so that function can stall it.
