@@ -2,7 +2,7 @@
 //
 // The record holds the evictions (eviction.h) and entries. An entry is identified by its kind and
 // its subject, and the higher version replaces the lower one. Records therefore merge in any order.
-// Each fact is one line of text. Earlier releases skip the lines of entries.
+// Each fact is one line of text.
 // Threads: plain values.
 #ifndef SOTTO_CRYPTO_PKI_CLUSTER_RECORD_H_
 #define SOTTO_CRYPTO_PKI_CLUSTER_RECORD_H_

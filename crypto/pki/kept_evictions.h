@@ -1,7 +1,7 @@
 // The evictions that a node has verified. They stay in force after their CA is removed.
 //
 // The cluster record holds only lines of trusted CAs, so that all members can agree on it. The node
-// therefore stores its own list in one more line behind the record, which earlier releases skip.
+// therefore stores its own list in one more line behind the record.
 // That line has no signature. ClusterRecord::Merge skips it too, so gossip cannot carry one.
 //
 // The list has only what an operator has evicted. A rejoin also revokes a certificate, but keeping

@@ -20,8 +20,8 @@ namespace sotto {
 // The kind of the record entries that hold rules. The subject is the group's name.
 inline constexpr std::string_view kGroupRuleKind = "group-rule";
 
-// Tokens and certificates mark a limited group with a suffix to its name, because issuers of
-// earlier releases copy that name unchanged (decision 0058). They accept at most 40 characters.
+// Tokens and certificates mark a limited group with a suffix to its name (decision 0058). The name
+// and the suffix have at most 40 characters together.
 inline constexpr std::string_view kLimitedGroupSuffix = "._rule";
 inline constexpr size_t kLimitedGroupBytesMax = 40 - kLimitedGroupSuffix.size();
 std::string EncodeGroup(const MemberGroup& group);

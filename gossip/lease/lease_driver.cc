@@ -79,9 +79,8 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
       return InvalidLock(name + " cannot vote, because its group is limited. Name another host");
     }
     if (!MaySupportLeases(*member)) {
-      return InvalidLock(
-          name +
-          " cannot vote, because its version of sotto has no locks. Upgrade it to 0.2.0 or later");
+      return InvalidLock(name +
+                         " cannot vote, because it does not take part in locks. Name another host");
     }
   }
   return CheckGoneVoters(change, view);

@@ -27,7 +27,7 @@ struct RecordSpread {
 
 // Merges `lines` into this node's record, then asks the members once. Empty `lines`, or more than
 // fit a query, ask whether the members have the same record as this node; those that differ fetch
-// it. A member of release 0.1.1 confirms eviction lines only. Codes of Node::MergeRecord.
+// it. Codes of Node::MergeRecord.
 absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
                                           std::chrono::milliseconds timeout,
                                           ExtraTime extra = ExtraTime::kAwaited);

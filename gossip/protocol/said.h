@@ -64,7 +64,7 @@ struct SaidEvent {
   std::string payload;
   uint64_t lamport = 0;
   bool coalesce = true;  // of several of this name, the newest may stand for all
-  // The Lamport time of the sender's previous event. 0: none, or a release before 0.3.0.
+  // The Lamport time of the sender's previous event. 0: none.
   uint64_t previous = 0;
   friend bool operator==(const SaidEvent&, const SaidEvent&) = default;
 };

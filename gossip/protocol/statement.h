@@ -56,7 +56,7 @@ inline constexpr size_t kSoftwareBytesMax = 32;
 inline constexpr size_t kFindingCodesMax = 4;
 inline constexpr size_t kFindingCodeBytesMax = 32;
 
-// Bits of AliveClaims::capabilities. A feature's messages go only to members with its bit.
+// Bits of AliveClaims::capabilities. Each names a feature that the member has.
 inline constexpr uint64_t kCapabilityState = 1;
 inline constexpr uint64_t kCapabilityLeases = 2;
 inline constexpr uint64_t kCapabilityBus = 4;
@@ -80,7 +80,7 @@ struct AliveClaims {
   uint8_t version_min = 1;                  // frame versions that the member opens
   uint8_t version_max = 1;
   int64_t not_after_unix_s = 0;  // end of the signing certificate's validity
-  std::string software{};        // the member's version; empty for releases before 0.2.0
+  std::string software{};        // the member's version; may be empty
   uint64_t capabilities = 0;
   std::vector<std::string> findings{};  // the codes of the member's own health problems
 

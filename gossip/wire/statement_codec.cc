@@ -124,7 +124,7 @@ bool IsFindingCode(std::string_view text) {
          text.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string_view::npos;
 }
 
-// Earlier releases accept an Alive whatever this field holds, so a bad code is only skipped.
+// All members must accept the same statements, so a bad code is only skipped.
 template <typename Strings>
 std::vector<std::string> ValidFindingCodes(const Strings& given) {
   std::vector<std::string> valid;
@@ -155,7 +155,7 @@ bool DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
   claims->version_min = static_cast<uint8_t>(body.version_min());
   claims->version_max = static_cast<uint8_t>(body.version_max());
   claims->not_after_unix_s = body.not_after();
-  // Earlier releases accept the statement whatever this field holds, so this one does too.
+  // All members must accept the same statements, so an invalid version is only skipped.
   if (IsValidSoftware(body.software())) claims->software = body.software();
   claims->capabilities = body.capabilities();
   claims->findings = ValidFindingCodes(body.findings());

@@ -23,7 +23,7 @@ constexpr size_t kWitnessesMax = 100;
 constexpr size_t kScanMembersMax = 2'048;
 constexpr int kIntervalsBetweenScans = 15;
 constexpr size_t kRecallsPerStep = 16;
-// Marks an IndirectPing as an introduction. Older releases ping the target, which is harmless.
+// Marks an IndirectPing as an introduction.
 constexpr uint64_t kIntroductionNonce = UINT64_MAX;
 // Each pair costs two datagrams. On a larger side, each node introduces a random sample.
 constexpr size_t kIntroducedMax = 16;

@@ -17,7 +17,7 @@ constexpr Duration kNegligibleTrip = Duration::Millis(100);
 constexpr Duration kPingRemembered = kRoundTripMax * 3;
 constexpr size_t kPingsPerSweep = 8;
 // The upper bits of a meter's nonce. They are so many that a random nonce practically never
-// matches. Older releases see an ordinary ping.
+// matches.
 constexpr int kMeterMarkShift = 24;
 constexpr uint64_t kMeterMark = 0x72'7474'7274;
 constexpr uint64_t kFarStreamMark = kMeterMark + 1;  // a kernel has measured a far member

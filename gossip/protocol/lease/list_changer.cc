@@ -308,7 +308,7 @@ Instant ListChanger::RepairAt() const {
   return std::max(voter_.changing_since(), last_finished_) + VoterWait(kRepairAfter, 2);
 }
 
-// Every voter tries, because the others may run an earlier release. A returned voter goes first.
+// Every voter tries, because the others may be down. A returned voter goes first.
 void ListChanger::SetRestorable(std::vector<std::string> names) {
   const NamedVoter* self = names.empty() ? nullptr : voter_.list().Find(ctx_.self);
   restorable_ = std::move(names);

@@ -6,7 +6,7 @@
 namespace sotto::lease {
 namespace {
 
-constexpr Duration kFetchTimeout = Duration::Seconds(10);  // 0.3.0 and earlier never answer
+constexpr Duration kFetchTimeout = Duration::Seconds(10);
 constexpr size_t kFetchedNamesMax = 16 * kNamesMax;
 
 }  // namespace
