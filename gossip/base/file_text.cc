@@ -19,6 +19,8 @@ std::string StringOnHeap(size_t size) {
 }
 
 absl::StatusOr<std::string> DecodeUtf16(std::string_view bytes, bool is_big_endian) {
+  // `echo >> FILE` and some editors append a line end of one byte.
+  if (bytes.size() % 2 != 0 && bytes.ends_with('\n')) bytes.remove_suffix(1);
   std::vector<char16_t> units(bytes.size() / 2);
   for (size_t i = 0; i < units.size(); ++i) {
     const auto first = static_cast<uint8_t>(bytes[2 * i]);

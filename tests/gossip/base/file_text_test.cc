@@ -27,6 +27,10 @@ TEST(DecodeFileText, EachMarkSelectsItsEncoding) {
   }
 }
 
+TEST(DecodeFileText, Utf16MayEndWithALineEndOfOneByte) {
+  EXPECT_EQ(TextOrError("\xff\xfez\0\n"sv), "z");
+}
+
 TEST(DecodeFileText, AFileWithoutAMarkKeepsItsBytes) {
   for (const std::string_view bytes : {"h\xfcnter2"sv, "\x30\x82\0\x01\0\0"sv, "z\r\n"sv}) {
     EXPECT_EQ(TextOrError(bytes), bytes);
