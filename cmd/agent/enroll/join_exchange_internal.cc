@@ -18,6 +18,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/host_lookup.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/segment_watch.h"
@@ -79,16 +80,12 @@ std::vector<Endpoint> AddressesOf(const InviteToken& token, std::mt19937& random
   std::vector<Endpoint> all = token.addresses;
   for (const std::string& name : token.dns_names) {
     const HostPort parts = SplitHostPort(name).value_or(HostPort());
-    boost::asio::io_context io;
-    error_code error;
-    std::vector<Endpoint> found;
-    for (const auto& entry : tcp::resolver(io).resolve(parts.host, absl::StrCat(parts.port),
-                                                       tcp::resolver::numeric_service, error)) {
-      const Endpoint address = FromAsio(entry.endpoint().address(), parts.port);
-      if (std::ranges::find(found, address) == found.end()) found.push_back(address);
+    const HostAddresses resolved = ResolveHost(parts.host);
+    if (!resolved.ok()) {
+      absl::StrAppend(failures, failures->empty() ? "" : "; ", name, ": ",
+                      resolved.status().message());
     }
-    if (error)
-      absl::StrAppend(failures, failures->empty() ? "" : "; ", name, ": ", error.message());
+    std::vector<Endpoint> found = EndpointsOf(resolved, parts.port);
     std::ranges::shuffle(found, random);
     found.resize(std::min(found.size(), kAddressesPerNameMax));
     all.insert(all.end(), found.begin(), found.end());
