@@ -11,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "crypto/secret_bytes.h"
+
 namespace sotto {
 
 struct HttpRequest {
@@ -35,6 +37,8 @@ struct HttpResponse {
   // Closes the connection if half of the listener's are in use. Clients that never pause then
   // cannot keep others out.
   bool close_if_crowded = false;
+  // The rest of the body, if it has a secret. The server sends it without making a copy.
+  std::shared_ptr<const SecretBytes> secret_end = nullptr;
 };
 
 // Server-sent events for one client, which reads them at its own pace.

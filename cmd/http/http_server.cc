@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <boost/asio/basic_socket_acceptor.hpp>
 #include <boost/asio/executor_work_guard.hpp>
@@ -405,7 +406,9 @@ std::string HeadOf(const HttpResponse& reply, bool keep_alive) {
       "HTTP/1.1 ", reply.http_status, " ", std::string(http::obsolete_reason(status)),
       "\r\nServer: sotto\r\nContent-Type: ", reply.content_type, "\r\nCache-Control: no-store\r\n",
       more, reply.allow.empty() ? "" : "Allow: " + reply.allow + "\r\n",
-      keep_alive ? "" : "Connection: close\r\n", "Content-Length: ", reply.body.size(), "\r\n\r\n");
+      keep_alive ? "" : "Connection: close\r\n",
+      "Content-Length: ", reply.body.size() + (reply.secret_end ? reply.secret_end->size() : 0),
+      "\r\n\r\n");
 }
 
 void Session::Answer(const HttpResponse& reply) {
@@ -419,12 +422,16 @@ void Session::Answer(const HttpResponse& reply) {
     keep_alive = keep_alive && !shared_->stopping;
   }
   out_ = absl::StrCat(HeadOf(reply, keep_alive), is_head_ ? "" : reply.body);
+  const std::shared_ptr<const SecretBytes> secret = is_head_ ? nullptr : reply.secret_end;
   // A pipelined request must go through the event loop, or it would be handled inside this call.
-  const size_t sent = keep_alive && buffer_.size() == 0 ? SendAtOnce() : 0;
+  const size_t sent = keep_alive && buffer_.size() == 0 && !secret ? SendAtOnce() : 0;
   if (sent == out_.size()) return OnAnswered(keep_alive);
+  const std::array<asio::const_buffer, 2> parts = {
+      asio::buffer(out_) + sent,
+      secret ? asio::const_buffer(secret->view().data(), secret->size()) : asio::const_buffer()};
   stream_.plain().expires_after(door_->limits.deadline);
-  asio::async_write(stream_, asio::buffer(out_) + sent,
-                    [self = shared_from_this(), keep_alive](error_code error, size_t) {
+  asio::async_write(stream_, parts,
+                    [self = shared_from_this(), secret, keep_alive](error_code error, size_t) {
                       self->OnAnswered(keep_alive && !error);
                     });
 }

@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "crypto/secret_bytes.h"
 
 namespace sotto {
 
@@ -56,7 +57,7 @@ struct CaStatus {
 // A CA and its private key.
 struct CaRecovery {
   std::string fingerprint;
-  std::string text;  // secret: the content of a recovery file
+  SecretBytes text;  // the content of a recovery file
 };
 
 struct CaRotateOrder {

@@ -12,6 +12,7 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/removal.h"
 #include "crypto/pki/succession.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -288,14 +289,17 @@ absl::StatusOr<CaRecovery> CaKeeper::Prepare(bool is_compromised) {
   const std::string newest = CaFingerprint(*NewestCa(*trust));
   if (!prepared_ || prepared_->is_compromised != is_compromised || prepared_->after != newest) {
     SOTTO_ASSIGN_OR_RETURN(
-        PemPair ca, is_compromised
-                        ? CreateAuthority(trust->cluster(), SigningKeyKind::kP256, env_.UnixS())
-                        : CreateSuccessor(*trust, env_.UnixS()));
+        const PemPair ca,
+        is_compromised ? CreateAuthority(trust->cluster(), SigningKeyKind::kP256, env_.UnixS())
+                       : CreateSuccessor(*trust, env_.UnixS()));
     SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
                            Certificate::FromPem(ca.certificate_pem));
-    prepared_ = Prepared{std::move(ca), CaFingerprint(*certificate), is_compromised, newest};
+    prepared_ = Prepared{ca.certificate_pem, SecretBytes(internal::BytesOf(ca.key_pem)),
+                         CaFingerprint(*certificate), is_compromised, newest};
   }
-  return CaRecovery{prepared_->fingerprint, prepared_->ca.certificate_pem + prepared_->ca.key_pem};
+  return CaRecovery{
+      prepared_->fingerprint,
+      ConcatSecret({internal::BytesOf(prepared_->certificate_pem), prepared_->key_pem.view()})};
 }
 
 absl::Status CaKeeper::Rotate(const CaRotateOrder& order) {
@@ -330,6 +334,8 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
         "the CA rotation was interrupted: sottod has restarted, or another rotation "
         "has started. Run the command again");
   }
+  const std::span<const uint8_t> key = prepared_->key_pem.view();
+  const PemPair ca{prepared_->certificate_pem, WipedText(key.begin(), key.end())};
   if (prepared_->is_compromised) {
     std::set<std::string> others = to_rejoin_.names();
     for (const auto& [name, host] : hosts) others.insert(name);
@@ -342,11 +348,11 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
     const bool is_rejoining = !to_rejoin_.names().empty() && FindCa(*env_.Trust(), to_rejoin_.ca());
     SOTTO_RETURN_IF_ERROR(
         to_rejoin_.Set(is_rejoining ? to_rejoin_.ca() : fingerprint, std::move(others)));
-    SOTTO_RETURN_IF_ERROR(reset_.Begin(prepared_->ca));
+    SOTTO_RETURN_IF_ERROR(reset_.Begin(ca));
     rotator_.Abandon();
   } else {
     SOTTO_RETURN_IF_ERROR(rotator_.CheckBegin(hosts));
-    SOTTO_RETURN_IF_ERROR(rotator_.Begin(prepared_->ca));
+    SOTTO_RETURN_IF_ERROR(rotator_.Begin(ca));
   }
   prepared_.reset();
   return absl::OkStatus();
@@ -356,8 +362,9 @@ absl::StatusOr<CaRecovery> CaKeeper::Recovery() {
   const MutexLock work(work_mutex_);
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, context_.RequireIssuer());
   const PemPair& ca = issuer.authority();
-  return CaRecovery{CaFingerprint(*issuer.credentials()->certificate()),
-                    ca.certificate_pem + ca.key_pem};
+  return CaRecovery{
+      CaFingerprint(*issuer.credentials()->certificate()),
+      ConcatSecret({internal::BytesOf(ca.certificate_pem), internal::BytesOf(ca.key_pem)})};
 }
 
 }  // namespace sotto

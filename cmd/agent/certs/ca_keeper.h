@@ -52,7 +52,8 @@ class CaKeeper final : public CaAdmin, public Reconciler {
 
  private:
   struct Prepared {
-    PemPair ca;
+    std::string certificate_pem;
+    SecretBytes key_pem;  // an interrupted command leaves it here
     std::string fingerprint;
     bool is_compromised;
     std::string after;  // the newest CA when this one was created

@@ -19,6 +19,7 @@
 #include "cmd/config/services/service_findings.h"
 #include "cmd/server/admin/api_json.h"
 #include "cmd/server/admin/api_keys_json.h"
+#include "cmd/server/admin/recovery_reply.h"
 #include "cmd/server/apps/state_guard.h"
 #include "cmd/server/leases/lease_routes.h"
 #include "cmd/server/leases/vip_monitor.h"
@@ -40,7 +41,8 @@ struct Call {
   const ApiRequest& request;
   AdminBackend& backend;
   const EventRing& events;
-  RealValues* advice;  // replaces the examples in an error's advice
+  RealValues* advice;                              // replaces the examples in an error's advice
+  std::shared_ptr<const SecretBytes>* secret_end;  // for HttpResponse
 };
 
 using Answer = absl::StatusOr<std::string>;
@@ -332,11 +334,17 @@ Answer GetCa(const Call& call, const api::EmptyRequest&) {
   return CaJson(CurrentObserver(call.backend), ca->Status());
 }
 
+Answer RespondWithRecovery(const auto& route, const Call& call,
+                           absl::StatusOr<CaRecovery> recovery) {
+  if (!recovery.ok()) return recovery.status();
+  std::string body = Respond(route, CurrentObserver(call.backend), {recovery->fingerprint, ""});
+  *call.secret_end = SpliceRecovery(std::move(recovery->text), &body);
+  return body;
+}
+
 Answer PostCaPrepare(const Call& call, const api::PrepareCaRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
-  SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Prepare(request.compromised));
-  return Respond(api::kPostCaPrepare, CurrentObserver(call.backend),
-                 {recovery.fingerprint, recovery.text});
+  return RespondWithRecovery(api::kPostCaPrepare, call, ca->Prepare(request.compromised));
 }
 
 Answer PostCaRotate(const Call& call, const api::RotateCaRequest& request) {
@@ -350,9 +358,7 @@ Answer PostCaRotate(const Call& call, const api::RotateCaRequest& request) {
 
 Answer PostCaRecovery(const Call& call, const api::EmptyRequest&) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
-  SOTTO_ASSIGN_OR_RETURN(const CaRecovery recovery, ca->Recovery());
-  return Respond(api::kPostCaRecovery, CurrentObserver(call.backend),
-                 {recovery.fingerprint, recovery.text});
+  return RespondWithRecovery(api::kPostCaRecovery, call, ca->Recovery());
 }
 
 absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request) {
@@ -761,7 +767,8 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
   for (const Binding& binding : kBindings) {
     if (binding.route != target.route) continue;
     RealValues advice = own;
-    const Answer answer = RunHandler(binding, {request, backend, events, &advice});
+    ApiReply reply;
+    Answer answer = RunHandler(binding, {request, backend, events, &advice, &reply.secret_end});
     // Heartbeats would flood the log. The registry logs each change of health.
     const bool is_repeated =
         binding.route == &api::kPostRenderReport || binding.route == &api::kPostVipReport ||
@@ -771,7 +778,8 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     if (binding.route->HasBody() && !is_heartbeat)
       backend.Audit(target.path, request.peer_uid, request.peer_pid, answer.status());
     if (!answer.ok()) return Problem(answer.status(), advice);
-    return ApiReply{200, "application/json", *answer, ""};
+    reply.body = *std::move(answer);
+    return reply;
   }
   ApiReply refusal = Problem(405, codes::kApiMethod,
                              "HTTP method not allowed; this route accepts " + target.allow);
