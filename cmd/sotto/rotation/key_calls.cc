@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_join.h"
-#include "gossip/base/coded_error.h"
+#include "cmd/api/client/older_daemons.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
@@ -16,7 +16,7 @@ constexpr double kDefaultStepTimeoutS = 45;
 
 absl::StatusOr<PreparedKey> ReadPrepared(
     const absl::StatusOr<api::Response<PreparedKey>>& response) {
-  SOTTO_RETURN_IF_ERROR(response.status());
+  SOTTO_RETURN_IF_ERROR(api::ExplainOldDaemon(response.status()));
   return response->data;
 }
 
@@ -50,17 +50,6 @@ std::vector<std::string> DownHostsKeeping(const KeyStatus& status, uint64_t gene
   return names;
 }
 
-std::vector<std::string> MembersWithOwnRetention(const KeyStatus& status) {
-  std::vector<std::string> names;
-  for (const KeyHolder& member : status.members) {
-    const bool is_separate = status.store.ok && !member.in_store && member.name != status.observer;
-    // Both the field and the order came with 0.6.0.
-    if (is_separate && member.living && member.answered && !member.has_schedule.has_value())
-      names.push_back(member.name);
-  }
-  return names;
-}
-
 ApiKeyCalls::ApiKeyCalls(api::ApiClient client, double timeout_s) : client_(std::move(client)) {
   client_.set_timeout_s(timeout_s > 0 ? std::max(timeout_s, kStepTimeoutS) : kDefaultStepTimeoutS);
 }
@@ -73,20 +62,14 @@ absl::StatusOr<KeyStatus> ApiKeyCalls::Look(bool ask) {
 absl::StatusOr<KeyStatus> ApiKeyCalls::DryRun(bool now, const std::vector<std::string>& skip) {
   const api::KeyStatusRequest request{
       .ask = true, .dry_run = now ? "now" : "rotate", .skip = absl::StrJoin(skip, ",")};
-  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client_.Call(api::kGetKeyStatus, request));
-  return ReadKeyStatus(envelope);
+  const auto envelope = client_.Call(api::kGetKeyStatus, request);
+  SOTTO_RETURN_IF_ERROR(api::ExplainOldDaemon(envelope.status()));
+  return ReadKeyStatus(*envelope);
 }
 
 absl::StatusOr<PreparedKey> ApiKeyCalls::Prepare(const std::vector<std::string>& skip,
                                                  bool automatic) {
-  api::PrepareKeyRequest body{.automatic = automatic};
-  auto envelope = client_.Call(api::kPostKeyPrepare, body);
-  // An older daemon takes no names here, and most rotations need none.
-  if (!skip.empty() && ErrorCode(envelope.status()) == codes::kStoreNotShared) {
-    body.skip = skip;
-    envelope = client_.Call(api::kPostKeyPrepare, body);
-  }
-  return ReadPrepared(envelope);
+  return ReadPrepared(client_.Call(api::kPostKeyPrepare, {.automatic = automatic, .skip = skip}));
 }
 
 absl::StatusOr<PreparedKey> ApiKeyCalls::Replace(const std::vector<std::string>& skip, bool leaked,
@@ -98,10 +81,6 @@ absl::StatusOr<PreparedKey> ApiKeyCalls::Replace(const std::vector<std::string>&
 absl::Status ApiKeyCalls::Activate(uint64_t generation, const std::vector<std::string>& skip,
                                    std::optional<int64_t> retire_after_s) {
   return client_.Call(api::kPostKeyActivate, {generation, skip, retire_after_s}).status();
-}
-
-absl::Status ApiKeyCalls::Remove(uint64_t generation) {
-  return client_.Call(api::kPostKeyRemove, {.generation = generation}).status();
 }
 
 }  // namespace sotto::cli

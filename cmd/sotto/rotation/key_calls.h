@@ -2,7 +2,8 @@
 // and the real one over the admin API (docs/reference/api.md).
 //
 // Units: seconds. Threads: none; calls block.
-// Errors: those of ApiClient, with the codes that the daemon gives (cmd/agent/keys/key_admin.h).
+// Errors: those of ApiClient, with the codes that the daemon gives (cmd/agent/keys/key_admin.h),
+// and DAEMON_TOO_OLD.
 #ifndef SOTTO_CMD_SOTTO_ROTATION_KEY_CALLS_H_
 #define SOTTO_CMD_SOTTO_ROTATION_KEY_CALLS_H_
 
@@ -39,9 +40,6 @@ struct KeyStatus : api::KeyStatus {
 };
 KeyStatus ReadKeyStatus(const api::Response<api::KeyStatus>& response);
 
-// The live members that --retire-after does not reach, because they or the daemon are too old.
-std::vector<std::string> MembersWithOwnRetention(const KeyStatus& status);
-
 // The hosts that are down and keep `generation` accepted past its time, because their rows in the
 // daemon's database name no newer key.
 std::vector<std::string> DownHostsKeeping(const KeyStatus& status, uint64_t generation);
@@ -55,13 +53,11 @@ class KeyCalls {
   // `automatic`: the daemons activate the key, even if this program ends.
   virtual absl::StatusOr<PreparedKey> Prepare(const std::vector<std::string>& skip,
                                               bool automatic) = 0;
-  // The key that replaces the exposed ones. `leaked`: first mark every key as leaked. Only for a
-  // daemon that reports KeyStatus::security.
+  // The key that replaces the exposed ones. `leaked`: first mark every key as leaked.
   virtual absl::StatusOr<PreparedKey> Replace(const std::vector<std::string>& skip, bool leaked,
                                               const std::vector<std::string>& lock_out) = 0;
   virtual absl::Status Activate(uint64_t generation, const std::vector<std::string>& skip,
                                 std::optional<int64_t> retire_after_s) = 0;
-  virtual absl::Status Remove(uint64_t generation) = 0;
 };
 
 class ApiKeyCalls final : public KeyCalls {
@@ -76,9 +72,8 @@ class ApiKeyCalls final : public KeyCalls {
                                       const std::vector<std::string>& lock_out) override;
   absl::Status Activate(uint64_t generation, const std::vector<std::string>& skip,
                         std::optional<int64_t> retire_after_s) override;
-  absl::Status Remove(uint64_t generation) override;
 
-  // Look, with `obstacle` set to what would refuse this rotation. Releases up to 0.7.0 reject it.
+  // Look, with `obstacle` set to what would refuse this rotation.
   absl::StatusOr<KeyStatus> DryRun(bool now, const std::vector<std::string>& skip);
 
  private:

@@ -13,8 +13,6 @@ namespace {
 
 constexpr double kPollInterval = 0.5;
 constexpr double kFirstPollInterval = 0.05;  // most rotations finish within the first second
-// Frames that are under way under the old key arrive before it goes.
-constexpr double kSettle = 1;
 
 bool IsThere(const KeyHolder& member, Step step, uint64_t generation) {
   const auto& has = step == Step::kActivate ? member.sealing : member.held;
@@ -192,7 +190,7 @@ bool Rotation::Open() {
 }
 
 absl::StatusOr<PreparedKey> Rotation::Start() {
-  if (status_.security && (order_.now || order_.after_eviction)) {
+  if (order_.now || order_.after_eviction) {
     record_.automatic = true;
     absl::StatusOr<PreparedKey> key = calls_->Replace(order_.skip, order_.now, order_.lock_out);
     const std::string code = ErrorCode(key.status());
@@ -201,7 +199,7 @@ absl::StatusOr<PreparedKey> Rotation::Start() {
     return key;
   }
   // The daemons would activate the key with their own retention time.
-  const bool automatic = status_.security && !order_.retire_after_s;
+  const bool automatic = !order_.retire_after_s;
   record_.automatic = status_.next.generation == 0 ? automatic : status_.next.automatic;
   return calls_->Prepare(order_.skip, automatic);
 }
@@ -323,8 +321,6 @@ bool Rotation::Seal() {
 
 bool Rotation::Retire() {
   BeginStep(Step::kRetire);
-  if (order_.retire_after_s && !order_.now)
-    record_.own_retention = MembersWithOwnRetention(status_);
   for (const RetiringKey& old : status_.retiring) {
     if (old.key.generation != record_.from.generation) continue;
     record_.retire_at = old.retire_at;
@@ -332,15 +328,7 @@ bool Rotation::Retire() {
     if (from && to) record_.retire_after_s = RoundedSeconds(*to - *from);
   }
   record_.is_old_key_kept = !DownHostsKeeping(status_, record_.from.generation).empty();
-  if (order_.now && status_.security) {
-    if (!AwaitDestruction()) return false;
-  } else if (order_.now && record_.from.generation != 0) {
-    if (!pause_->Sleep(kSettle)) return Stop(RotationEnd::kInterrupted);
-    const absl::Status status =
-        Patiently([this] { return calls_->Remove(record_.from.generation); });
-    if (!status.ok()) return Stop(RotationEnd::kFailed, status);
-    record_.removed = true;
-  }
+  if (order_.now && !AwaitDestruction()) return false;
   view_->StepDone(Step::kRetire, StepSeconds(), record_);
   return true;
 }

@@ -1,7 +1,7 @@
 // Watches a key rotation through its four steps: prepare, spread, activate and retire.
 //
 // The daemons finish a rotation by themselves. This class starts it, shows its progress and waits.
-// It activates the key itself only to apply --skip or --retire-after, or for an older daemon.
+// It activates the key itself only to apply --skip or --retire-after.
 // Units: seconds. Threads: none. Errors: in the record; the calls are tried again for kPatience
 // where time may heal them.
 #ifndef SOTTO_CMD_SOTTO_ROTATION_ROTATION_H_
@@ -82,9 +82,8 @@ struct RotationRecord {
   Step step = Step::kPrepare;
   std::string retire_at;  // of the old key, UTC; or empty
   int64_t retire_after_s = 0;
-  bool is_old_key_kept = false;            // past `retire_at`, for a host that is down
-  std::vector<std::string> own_retention;  // the members that ignore --retire-after
-  RotationProgress progress;               // of the last look
+  bool is_old_key_kept = false;  // past `retire_at`, for a host that is down
+  RotationProgress progress;     // of the last look
   // Frames that members dropped for key reasons meanwhile, and how many members told.
   uint64_t key_drops = 0;
   size_t key_drops_members = 0;

@@ -50,8 +50,6 @@ std::string DownHostsText(const RotationRecord& record, bool is_status = false);
 std::string RemovedEarlyText(const std::vector<std::string>& ids);
 // "Done in 12s. gw-6 is down. …"
 std::string DoneText(const RotationRecord& record);
-// The warning about MembersWithOwnRetention.
-std::string OwnRetentionText(const std::vector<std::string>& names);
 // The data of sotto.key_rotation/1.
 boost::json::object RotationJson(const RotationRecord& record);
 

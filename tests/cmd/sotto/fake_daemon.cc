@@ -296,7 +296,9 @@ const char kKeyStatusJson[] = R"json({"schema":"sotto.key_status/1","observer":"
    {"name":"gw-6","state":"dead","living":false,"held":12,"sealing":12,"trouble":null,
     "seen_s":7200,"in_store":true,"answered":false,"key_drops":null,"keks":null}],
   "next_rotation_at":"2026-12-20T14:02:11.000Z","retire_after_s":86400,"blocked":null,
-  "key_agreed":true}})json";
+  "key_agreed":true,
+  "security":{"unmet":[],"exposed":[],"has_leaked_keys":false,"needing":[],"unconfirmed":[],
+              "cannot_confirm":[]}}})json";
 
 const char kKeyHistoryJson[] = R"json({"schema":"sotto.key_history/1","observer":"gw-1",
   "as_of":"2026-11-21T14:02:11.120Z","complete":true,"data":[

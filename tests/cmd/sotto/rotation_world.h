@@ -47,7 +47,7 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
   }
   // Runs once the clock has passed `seconds`, at the next call.
   void At(double seconds, std::function<void()> run) { events_.emplace(seconds, std::move(run)); }
-  // The next `count` calls of that name fail: "look", "prepare", "replace", "activate", "remove".
+  // The next `count` calls of that name fail: "look", "prepare", "replace", "activate".
   void Fail(const std::string& call, const absl::Status& status, int count = 1) {
     for (int i = 0; i < count; ++i) failures_[call].push_back(status);
   }
@@ -99,8 +99,6 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
 
   absl::StatusOr<cli::PreparedKey> Replace(const std::vector<std::string>&, bool leaked,
                                            const std::vector<std::string>& lock_out) override {
-    // A daemon of an earlier release has no such call.
-    if (!security) return absl::UnimplementedError("replace");
     std::string call = leaked ? "replace leaked" : "replace";
     for (const std::string& name : lock_out) call += " lock out " + name;
     calls.push_back(call);
@@ -126,14 +124,6 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
     return absl::OkStatus();
   }
 
-  absl::Status Remove(uint64_t generation) override {
-    calls.push_back("remove " + std::to_string(generation));
-    now += 0.02;
-    if (absl::Status failed = Failure("remove"); !failed.ok()) return failed;
-    std::erase(retired, generation);
-    return absl::OkStatus();
-  }
-
   void DoActivate() {
     retired.push_back(active);
     active = std::exchange(next, 0);
@@ -149,7 +139,7 @@ class RotationWorld final : public cli::KeyCalls, public cli::Pause {
   std::string activated_at = "2026-10-22T09:10:00.000Z";
   std::string kek = "main";
   std::string store_code;
-  std::optional<cli::KeySecurity> security;  // nothing: a daemon of an earlier release
+  cli::KeySecurity security;
   std::vector<api::Error> notes;
   double now = 1000;
   bool stop = false;

@@ -106,6 +106,7 @@ TEST_F(Golden, AFaultInTheKeysIsExit1) {
 }
 
 TEST_F(Golden, WhatARotationWouldDo) {
+  daemon_.Answer("GET /v1/keys/status?ask=1&dry_run=now&skip=gw-4", kKeyStatusJson);
   for (const char* format : {"table", "jsonl", "tsv"}) {
     const RunResult result =
         Ask({"keys", "rotate", "--dry-run", "--skip", "gw-4", "--now", "-o", format});

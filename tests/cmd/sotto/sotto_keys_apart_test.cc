@@ -134,14 +134,6 @@ TEST_F(KeysApart, StatusSaysThatOthersMayRotateUnlessAllSchedulesAreOff) {
   EXPECT_THAT(Ask({"status"}).out, HasSubstr("no rotation is scheduled"));
 }
 
-TEST_F(KeysApart, RetireAfterNamesTheMembersOfOlderReleases) {
-  daemon_.Answer("POST /v1/keys/activate",
-                 Envelope("key_activate", json::object{{"generation", 2}}));
-  daemon_.Answer("GET /v1/keys/status", StatusApart({}));
-  EXPECT_THAT(Ask({"activate", "2", "--retire-after", "5s"}).err, HasSubstr("gw-2 keeps its own"));
-  EXPECT_THAT(Ask({"activate", "2"}).err, Not(HasSubstr("retire_after")));
-}
-
 TEST_F(KeysApart, StatusComparesSeparateDatabasesByFingerprint) {
   daemon_.Answer(kAsk,
                  StatusApart({.gw3_held = nullptr, .gw2_held_id = "41d0-77be", .gw3_held_id = ""}));
@@ -166,7 +158,7 @@ TEST_F(KeysApart, StatusNotesMixedDatabases) {
 }
 
 TEST_F(KeysApart, AStoppedHostWithItsOwnDatabaseKeepsNoOldKey) {
-  daemon_.Answer(kAsk, StatusApart({}));
+  daemon_.Answer(std::string(kAsk) + "&dry_run=rotate", StatusApart({}));
   EXPECT_THAT(Ask({"rotate", "--dry-run", "--retire-after", "1h"}).out,
               HasSubstr("accept 9f3c-21aa for 1h\n"));
 }
@@ -215,7 +207,7 @@ TEST_F(KeysApart, AKeyCanBeSelectedByFingerprint) {
   EXPECT_EQ(Posts().size(), 3u) << "nothing was asked for";
 }
 
-TEST_F(KeysApart, ActivateListsMembersThatNeedTheKeyFile) {
+TEST_F(KeysApart, ActivateListsSeparateHostsThatLackTheKey) {
   daemon_.Answer("POST /v1/keys/activate",
                  Envelope("key_activate", json::object{{"generation", 3}}));
   daemon_.Answer("GET /v1/keys/status",
@@ -223,7 +215,6 @@ TEST_F(KeysApart, ActivateListsMembersThatNeedTheKeyFile) {
   const RunResult result = Ask({"activate", "3"});
   EXPECT_EQ(result.exit, 0) << result.err;
   EXPECT_THAT(result.err, HasSubstr("gw-3 (dead) lacks the key"));
-  EXPECT_THAT(result.err, HasSubstr("sotto keys import --prepared --from FILE"));
   EXPECT_THAT(result.err, Not(HasSubstr("gw-2")));
   // Members that share the store read the key from it.
   FakeDaemon shared(dir_.File("h"));
@@ -231,7 +222,7 @@ TEST_F(KeysApart, ActivateListsMembersThatNeedTheKeyFile) {
                 Envelope("key_activate", json::object{{"generation", 3}}));
   shared.Answer("GET /v1/keys/status", StatusApart({.is_next = true, .is_shared = true}));
   EXPECT_THAT(RunSotto({"--target", dir_.File("h"), "keys", "activate", "3"}).err,
-              Not(HasSubstr("import")));
+              Not(HasSubstr("lack")));
 }
 
 TEST_F(KeysApart, ARefusedActivationSaysWhereToImportTheKey) {

@@ -102,10 +102,13 @@ std::string StatusOf(const Standing& standing) {
           {"next_rotation_at", nullptr},
           {"retire_after_s", 86400},
           {"blocked", nullptr},
+          {"security", json::object()},
           {"key_agreed", standing.gw2_sealing == standing.active}});
 }
 
 const char kAsk[] = "GET /v1/keys/status?ask=1";
+const char kDryRun[] = "GET /v1/keys/status?ask=1&dry_run=rotate";
+const char kDryRunNow[] = "GET /v1/keys/status?ask=1&dry_run=now";
 
 std::string Prepared(bool resumed) {
   return Envelope("key_prepare",
@@ -308,7 +311,7 @@ TEST_F(Keys, ADaemonThatGoesAwayInTheMiddleIsExit3) {
   EXPECT_EQ(result.exit, 3);
   EXPECT_THAT(result.err, HasSubstr("error DAEMON_GONE"));
   EXPECT_THAT(result.err, HasSubstr("(41d0-77be) is PREPARED"));
-  EXPECT_THAT(result.err, HasSubstr("to resume at step 2/4"));
+  EXPECT_THAT(result.err, HasSubstr("run `sotto keys status --wait`"));
 }
 
 TEST_F(Keys, ADaemonThatIsNotThereIsExit4) {
@@ -391,12 +394,11 @@ TEST_F(Keys, ConsentToALockOutDoesNotLieInTheEnvironment) {
   EXPECT_EQ(Posts().front().second, json::parse(R"({"generation":12})"));
 }
 
-// The status of a current daemon, after gw-3 stopped cleanly.
+// The status after gw-3 stopped cleanly.
 std::string StatusWithALeftHost(const Standing& standing) {
   json::value status = json::parse(StatusOf(standing));
   status.at("data").at("members").at(2).at("state") = "left";
   status.at("data").at("members").at(2).at("in_store") = false;
-  status.at("data").as_object()["security"] = json::object();
   return json::serialize(status);
 }
 
@@ -416,7 +418,7 @@ TEST_F(Keys, RotateTakesNoConsentFromTheEnvironment) {
 TEST_F(Keys, ADryRunLocksOutNoHostThatSharesTheDatabase) {
   json::value status = json::parse(StatusWithALeftHost({}));
   status.at("data").at("members").at(2).at("in_store") = true;
-  daemon_->Answer(kAsk, json::serialize(status));
+  daemon_->Answer(kDryRunNow, json::serialize(status));
   EXPECT_THAT(Ask({"rotate", "--dry-run", "--now"}).out, HasSubstr("destroy all older keys"));
 }
 
@@ -433,46 +435,38 @@ TEST_F(Keys, AKnownDatabaseOutageIsReportedWithoutRetries) {
   EXPECT_THAT(shown, ::testing::Not(HasSubstr("separate database")));
 }
 
-TEST_F(Keys, ADryRunNamesOnlyAnObstacleThatStopsTheCommand) {
-  struct Row {
-    const char* code;
-    bool stops;
-    std::vector<std::string> words = {};
-    bool has_next_rotation = false;
-  };
-  const std::vector<Row> rows = {{"SYSTEMS_SHARED", false},
-                                 {"KEY_STILL_NEEDED", false},
-                                 {"KEY_NOT_ACTIVATED", false},
-                                 {"KEY_SPREAD_STALLED", true},
-                                 {"KEY_SPREAD_STALLED", false, {"--skip", "gw-2"}},
-                                 {"KEY_RING_FULL", true},
-                                 {"KEY_RING_FULL", false, {"--now"}},
-                                 {"PEERS_NOT_REACHED", true},
-                                 {"PEERS_NOT_REACHED", false, {}, true},
-                                 {"STORE_NOT_SHARED", true},
-                                 {"STORE_NOT_SHARED", false, {}, true},
-                                 {"DB_READ_ONLY", true}};
-  for (Row row : rows) {
-    json::value status = json::parse(StatusWithALeftHost({.next = 13}));
-    status.at("data").at("blocked") = json::object{{"code", row.code}, {"message", "because"}};
-    if (row.has_next_rotation) status.at("data").at("next_rotation_at") = "2026-11-21T13:00:00Z";
-    daemon_->Answer(kAsk, json::serialize(status));
-    row.words.insert(row.words.begin(), {"rotate", "--dry-run", "-o", "jsonl"});
-    EXPECT_EQ(json::parse(Ask(row.words).out).at("obstacle"),
-              row.stops ? json::value(row.code) : json::value())
-        << row.code;
+TEST_F(Keys, ADryRunReportsAStallUnlessTheMemberIsSkipped) {
+  json::value status = json::parse(StatusOf({.next = 13}));
+  status.at("data").at("blocked") = json::object{{"code", "KEY_SPREAD_STALLED"}, {"message", "m"}};
+  daemon_->Answer(kDryRun, json::serialize(status));
+  daemon_->Answer(std::string(kDryRun) + "&skip=gw-2", json::serialize(status));
+  EXPECT_THAT(Ask({"rotate", "--dry-run"}).out, HasSubstr("blocked by: KEY_SPREAD_STALLED"));
+  const RunResult skipped = Ask({"rotate", "--dry-run", "--skip", "gw-2"});
+  EXPECT_EQ(skipped.exit, 0) << skipped.err;
+  EXPECT_THAT(skipped.out, Not(HasSubstr("blocked by")));
+}
+
+TEST_F(Keys, RotateRefusesAnUnsupportedDaemon) {
+  daemon_->Answer(kAsk, StatusOf({}));
+  daemon_->Answer(kDryRun, Problem(400, "API_BAD_REQUEST", "unknown query parameter"), 400);
+  daemon_->Answer("POST /v1/keys/replace", Problem(404, "API_UNKNOWN_CALL", "no route"), 404);
+  for (const char* option : {"--dry-run", "--now"}) {
+    const RunResult result = Ask({"rotate", option});
+    EXPECT_EQ(result.exit, 1) << option;
+    EXPECT_THAT(result.err, HasSubstr("DAEMON_TOO_OLD"));
+    EXPECT_THAT(result.err, Not(HasSubstr("The members replace it")));
   }
 }
 
-TEST_F(Keys, ADryRunTakesItsObstacleFromACurrentDaemon) {
+TEST_F(Keys, ADryRunTakesItsObstacleFromTheDaemon) {
   json::value status = json::parse(StatusOf({}));
   json::object& data = status.at("data").as_object();
   data["blocked"] = json::object{{"code", "KEY_RING_FULL"}, {"message", "stops the schedule"}};
-  daemon_->Answer(std::string(kAsk) + "&dry_run=rotate", json::serialize(status));
+  daemon_->Answer(kDryRun, json::serialize(status));
   EXPECT_EQ(json::parse(Ask({"rotate", "--dry-run", "-o", "jsonl"}).out).at("obstacle"),
             json::value());
   data["obstacle"] = json::object{{"code", "STORE_NOT_SHARED"}, {"message", "because"}};
-  daemon_->Answer(std::string(kAsk) + "&dry_run=now&skip=gw-2", json::serialize(status));
+  daemon_->Answer(std::string(kDryRunNow) + "&skip=gw-2", json::serialize(status));
   EXPECT_THAT(Ask({"rotate", "--dry-run", "--now", "--skip", "gw-2"}).out,
               HasSubstr("blocked by: STORE_NOT_SHARED"));
 }
@@ -501,21 +495,12 @@ TEST_F(Keys, ATerminalGetsNoLineThatIsTooLong) {
   EXPECT_THAT(Ask({"ls"}).out, HasSubstr("13:00 or later\n")) << "a pipe gets one line per key";
 }
 
-TEST_F(Keys, ADryRunSeesThatAStoppedHostFillsTheKeyRing) {
-  json::value status = json::parse(StatusOf({.active = 15}));
-  for (const int generation : {14, 13, 12}) {
-    status.at("data").at("retiring").as_array().push_back(json::object{{"generation", generation}});
-    daemon_->Answer(kAsk, json::serialize(status));
-    const std::string out = Ask({"rotate", "--dry-run"}).out;
-    EXPECT_EQ(out.find("blocked by: KEY_RING_FULL") != std::string::npos, generation == 12) << out;
-  }
-}
-
 TEST_F(Keys, EachCommandSaysThatAStoppedHostKeepsTheOldKey) {
   const auto says_so = HasSubstr("until each host that is down returns, is forgotten");
   AnswerARotation();
   EXPECT_THAT(Ask({"rotate"}).err, says_so);
   EXPECT_THAT(Ask({"status"}).out, says_so);
+  daemon_->Answer(kDryRun, StatusOf({}));
   EXPECT_THAT(Ask({"rotate", "--dry-run"}).out, says_so);
 }
 
@@ -571,7 +556,7 @@ TEST_F(Keys, HistoryRewordsOnlyTablesAndCutsNothing) {
 }
 
 TEST_F(Keys, ADryRunNamesAHostThatStoppedCleanly) {
-  daemon_->Answer(kAsk, StatusWithALeftHost({}));
+  for (const char* call : {kDryRun, kDryRunNow}) daemon_->Answer(call, StatusWithALeftHost({}));
   EXPECT_THAT(Ask({"rotate", "--dry-run"}).out, HasSubstr("2 live members have it; down: gw-3"));
   EXPECT_THAT(Ask({"rotate", "--dry-run", "--now"}).out, HasSubstr("would lock out gw-3"));
   EXPECT_THAT(Ask({"rotate", "--dry-run", "--now", "--yes-lock-out", "gw-3"}).out,
@@ -666,7 +651,7 @@ TEST_F(Keys, ADryRunTakesTheLockedOutHostsFromTheDaemon) {
   json::value status = json::parse(StatusWithALeftHost({}));
   for (const json::array& names : {json::array(), json::array{"never-met"}}) {
     status.at("data").as_object()["would_lock_out"] = names;
-    daemon_->Answer(std::string(kAsk) + "&dry_run=now", json::serialize(status));
+    daemon_->Answer(kDryRunNow, json::serialize(status));
     EXPECT_THAT(Ask({"rotate", "--dry-run", "--now"}).out,
                 HasSubstr(names.empty() ? "destroy all older keys" : "lock out never-met ("));
   }

@@ -160,7 +160,7 @@ TEST(Screens, AMemberThatDoesNotTakeIt) {
     world.member("gw-3").trouble = "KEK_MISSING";
     const Shown shown = RunIt(world, {}, progress);
     EXPECT_EQ(shown.exit, 3);
-    EXPECT_THAT(world.calls, ElementsAre("prepare"));
+    EXPECT_THAT(world.calls, ElementsAre("prepare automatic"));
     ExpectGolden(std::string("rotate.stalled.") + progress + ".txt", shown.text);
   }
 }
@@ -200,7 +200,7 @@ TEST(Screens, AResumedOne) {
   const Shown shown = RunIt(world, {}, "auto");
   EXPECT_EQ(shown.exit, 0);
   EXPECT_TRUE(shown.record.resumed);
-  EXPECT_THAT(world.calls, ElementsAre("prepare", "activate 13"));
+  EXPECT_THAT(world.calls, ElementsAre("prepare automatic", "activate 13"));
   ExpectGolden("rotate.resumed.auto.txt", shown.text);
 }
 
@@ -251,23 +251,6 @@ TEST(Screens, Refusals) {
   const Shown shown = RunIt(world, {}, "auto");
   EXPECT_EQ(shown.exit, 5);
   ExpectGolden("rotate.refused.auto.txt", shown.text);
-  RotationWorld needed;
-  MakeUsual(needed);
-  needed.Fail("remove", Refused("KEY_STILL_NEEDED",
-                                "gw-6 seals with nothing newer than generation "
-                                "12, as far as its record says"));
-  const Shown kept = RunIt(needed, {.now = true}, "auto");
-  EXPECT_EQ(kept.exit, 5);
-  EXPECT_THAT(needed.calls, ElementsAre("prepare", "activate 13 retire 0", "remove 12"));
-  ExpectGolden("rotate.needed.auto.txt", kept.text);
-  // Whoever was skipped needs it as well.
-  RotationWorld skipped;
-  MakeUsual(skipped);
-  skipped.member("gw-3").takes_after = kNever;
-  skipped.Fail("remove", Refused("KEY_STILL_NEEDED", "two of them"));
-  EXPECT_THAT(
-      RunIt(skipped, {.skip = {"gw-3"}, .now = true}, "plain").text,
-      HasSubstr("do      start or repair gw-3 and gw-6, then run `sotto keys remove 9f3c-21aa`\n"));
 }
 
 TEST(Steps, NothingIsActivatedBeforeAllThatLiveHoldIt) {
@@ -276,8 +259,8 @@ TEST(Steps, NothingIsActivatedBeforeAllThatLiveHoldIt) {
   std::vector<std::string> before;
   world.At(10.9, [&] { before = world.calls; });
   EXPECT_EQ(RunIt(world).exit, 0);
-  EXPECT_THAT(before, ElementsAre("prepare"));
-  EXPECT_THAT(world.calls, ElementsAre("prepare", "activate 13"));
+  EXPECT_THAT(before, ElementsAre("prepare automatic"));
+  EXPECT_THAT(world.calls, ElementsAre("prepare automatic", "activate 13"));
   EXPECT_TRUE(world.asked);
 }
 
@@ -286,7 +269,7 @@ TEST(Steps, ADaemonThatKnowsNobodyProvesNothing) {
   world.members.clear();
   const Shown shown = RunIt(world, {.timeout_s = 2});
   EXPECT_EQ(shown.exit, 3);
-  EXPECT_THAT(world.calls, ElementsAre("prepare"));
+  EXPECT_THAT(world.calls, ElementsAre("prepare automatic"));
   EXPECT_THAT(shown.text, HasSubstr("this node knows no live member"));
 }
 
@@ -332,8 +315,8 @@ TEST(Steps, ARefusalBecauseItIsNotSpreadIsWaitedOut) {
   RotationWorld world;
   world.Fail("activate", Refused("KEY_NOT_SPREAD", "generation 13 is not held by gw-9"), 3);
   EXPECT_EQ(RunIt(world).exit, 0);
-  EXPECT_THAT(world.calls,
-              ElementsAre("prepare", "activate 13", "activate 13", "activate 13", "activate 13"));
+  EXPECT_THAT(world.calls, ElementsAre("prepare automatic", "activate 13", "activate 13",
+                                       "activate 13", "activate 13"));
   RotationWorld never;
   never.Fail("activate", Refused("KEY_NOT_SPREAD", "generation 13 is not held by gw-9"), 1000);
   const Shown shown = RunIt(never, {.timeout_s = 5});
@@ -349,7 +332,7 @@ TEST(Steps, WhatTheLeaderActivatedIsNotActivatedAgain) {
   world.At(3, [&] { world.DoActivate(); });
   const Shown shown = RunIt(world);
   EXPECT_EQ(shown.exit, 0);
-  EXPECT_THAT(world.calls, ElementsAre("prepare"));
+  EXPECT_THAT(world.calls, ElementsAre("prepare automatic"));
 }
 
 TEST(Steps, AKeyThatSomebodyGaveUpEndsIt) {
@@ -427,7 +410,7 @@ TEST(Steps, RefusalsAreNotTriedAgain) {
     // As the API's 429 and 409 come through.
     world.Fail("prepare", CodedError(absl::StatusCode::kUnavailable, code, "no"), 2);
     EXPECT_EQ(RunIt(world).exit, 5) << code;
-    EXPECT_THAT(world.calls, ElementsAre("prepare"));
+    EXPECT_THAT(world.calls, ElementsAre("prepare automatic"));
   }
 }
 
@@ -435,7 +418,7 @@ TEST(Steps, AnAnswerWithoutAGenerationIsNone) {
   RotationWorld world;
   world.active = static_cast<uint64_t>(-1);  // whose next is 0
   EXPECT_EQ(RunIt(world).exit, 1);
-  EXPECT_THAT(world.calls, ElementsAre("prepare"));
+  EXPECT_THAT(world.calls, ElementsAre("prepare automatic"));
 }
 
 TEST(Steps, SuccessMeansANewKeyEvenIfAMemberMissedTheLastOne) {
@@ -444,7 +427,7 @@ TEST(Steps, SuccessMeansANewKeyEvenIfAMemberMissedTheLastOne) {
   world.member("gw-2").seals_after = kNever;
   world.At(3, [&] { world.member("gw-2").state = "dead"; });
   EXPECT_EQ(RunIt(world).exit, 0);
-  EXPECT_THAT(world.calls, ElementsAre("prepare", "activate 14"));
+  EXPECT_THAT(world.calls, ElementsAre("prepare automatic", "activate 14"));
 }
 
 TEST(Steps, ZeroMeansAsSoonAsNobodyNeedsIt) {
@@ -473,17 +456,12 @@ TEST(Steps, AMistypedNameIsNotSkipped) {
   EXPECT_THAT(world.calls, IsEmpty());
 }
 
-TEST(Steps, TheOldKeyGoesAtOnceWhenThatIsAsked) {
+TEST(Steps, NowIsNotDoneWhileAMemberEncryptsWithTheOldKey) {
   RotationWorld world;
-  const Shown shown = RunIt(world, {.now = true});
-  EXPECT_EQ(shown.exit, 0);
-  EXPECT_TRUE(shown.record.removed);
-  EXPECT_THAT(world.calls, ElementsAre("prepare", "activate 13 retire 0", "remove 12"));
-  // Not while somebody seals with it.
-  RotationWorld slow;
-  slow.member("gw-2").seals_after = kNever;
-  EXPECT_EQ(RunIt(slow, {.timeout_s = 5, .now = true}).exit, 3);
-  EXPECT_THAT(slow.calls, ElementsAre("prepare", "activate 13 retire 0"));
+  world.member("gw-2").seals_after = kNever;
+  const Shown shown = RunIt(world, {.timeout_s = 5, .now = true});
+  EXPECT_EQ(shown.exit, 3);
+  EXPECT_FALSE(shown.record.removed);
 }
 
 TEST(Steps, AStopCountsWhereverItComes) {
@@ -511,11 +489,8 @@ TEST(Steps, AStopCountsWhereverItComes) {
   FAIL() << "it never comes to its end";
 }
 
-// A daemon that reports `security`, and so finishes key changes without the command.
-class CurrentDaemon : public ::testing::Test {
+class KeyChange : public ::testing::Test {
  protected:
-  CurrentDaemon() { world_.security.emplace(); }
-
   // What the command prints if gw-3 never receives the new key.
   std::string Stall(RotationOrder order) {
     RotationWorld world = world_;
@@ -529,7 +504,7 @@ class CurrentDaemon : public ::testing::Test {
   RotationWorld world_;
 };
 
-TEST_F(CurrentDaemon, AHealthyRotationPrintsSixShortLinesAndNamesNoMember) {
+TEST_F(KeyChange, AHealthyRotationPrintsSixShortLinesAndNamesNoMember) {
   for (int i = 7; i <= 30; ++i) world_.member("gw-" + std::to_string(i)).takes_after = i * 0.1;
   for (const char* progress : {"auto", "plain"}) {
     RotationWorld world = world_;
@@ -539,7 +514,7 @@ TEST_F(CurrentDaemon, AHealthyRotationPrintsSixShortLinesAndNamesNoMember) {
   }
 }
 
-TEST_F(CurrentDaemon, ASlowFailingOrStoppedMemberIsNamedOnce) {
+TEST_F(KeyChange, ASlowFailingOrStoppedMemberIsNamedOnce) {
   MakeUsual(world_);
   world_.member("gw-2").takes_after = world_.member("gw-2").seals_after = 8;
   const std::string text = RunIt(world_).text;
@@ -549,28 +524,28 @@ TEST_F(CurrentDaemon, ASlowFailingOrStoppedMemberIsNamedOnce) {
   }
 }
 
-TEST_F(CurrentDaemon, ARotationIsNotDoneWhileTheKeyIsExposed) {
-  world_.security->exposed = {"gw-2"};
+TEST_F(KeyChange, ARotationIsNotDoneWhileTheKeyIsExposed) {
+  world_.security.exposed = {"gw-2"};
   const Shown shown = RunIt(world_, {.timeout_s = 2});
   EXPECT_EQ(shown.exit, 3);
   EXPECT_THAT(shown.text, HasSubstr("KEY_EXPOSED: the cluster key that is in use on gw-2"));
   world_.At(9, [&] {
     world_.next = 15;
     world_.DoActivate();
-    world_.security->exposed.clear();
+    world_.security.exposed.clear();
   });
   const Shown replaced = RunIt(world_);
   EXPECT_EQ(replaced.exit, 0);
   EXPECT_EQ(replaced.record.to.generation, 15u);
 }
 
-TEST_F(CurrentDaemon, NowWaitsUntilEveryMemberHasDestroyedTheOldKeys) {
-  world_.security->has_leaked_keys = true;
+TEST_F(KeyChange, NowWaitsUntilEveryMemberHasDestroyedTheOldKeys) {
+  world_.security.has_leaked_keys = true;
   world_.At(3, [&] {
-    world_.security->has_leaked_keys = false;
-    world_.security->unconfirmed = {"gw-2"};
+    world_.security.has_leaked_keys = false;
+    world_.security.unconfirmed = {"gw-2"};
   });
-  world_.At(6, [&] { world_.security->unconfirmed.clear(); });
+  world_.At(6, [&] { world_.security.unconfirmed.clear(); });
   const Shown shown = RunIt(world_, {.now = true});
   EXPECT_EQ(shown.exit, 0) << shown.text;
   EXPECT_GE(shown.record.seconds, 6);
@@ -579,13 +554,13 @@ TEST_F(CurrentDaemon, NowWaitsUntilEveryMemberHasDestroyedTheOldKeys) {
   EXPECT_THAT(shown.text, HasSubstr("4/4 retire: all older keys are destroyed"));
 }
 
-TEST_F(CurrentDaemon, NowKeepsTheOldKeysForAHostThatIsDown) {
+TEST_F(KeyChange, NowKeepsTheOldKeysForAHostThatIsDown) {
   for (const char* state : {"dead", "left"}) {
     RotationWorld world = world_;
     world.member("gw-6").state = state;
     world.member("gw-6").takes_after = kNever;
-    world.security->has_leaked_keys = true;
-    world.security->needing = {"gw-2", "gw-6"};  // gw-2 is alive, and only slow
+    world.security.has_leaked_keys = true;
+    world.security.needing = {"gw-2", "gw-6"};  // gw-2 is alive, and only slow
     const Shown shown = RunIt(world, {.now = true});
     EXPECT_EQ(shown.exit, 5) << shown.text;
     EXPECT_FALSE(shown.record.removed);
@@ -597,7 +572,7 @@ TEST_F(CurrentDaemon, NowKeepsTheOldKeysForAHostThatIsDown) {
   }
 }
 
-TEST_F(CurrentDaemon, NowPassesOnTheConsentToLockOutAHost) {
+TEST_F(KeyChange, NowPassesOnTheConsentToLockOutAHost) {
   world_.member("gw-6").state = "dead";
   world_.member("gw-6").takes_after = kNever;
   const Shown shown = RunIt(world_, {.now = true, .lock_out = {"gw-6"}});
@@ -606,14 +581,14 @@ TEST_F(CurrentDaemon, NowPassesOnTheConsentToLockOutAHost) {
   EXPECT_THAT(shown.text, HasSubstr("gw-6 is down."));
 }
 
-TEST_F(CurrentDaemon, NowNamesEveryMemberThatIsNotLiveExceptAStoppedReplica) {
+TEST_F(KeyChange, NowNamesEveryMemberThatIsNotLiveExceptAStoppedReplica) {
   world_.member("gw-2").state = "dead";  // it is cut off, and takes the key from the database
   world_.member("gw-3") = {"gw-3", "left", kNever, 0, "LEFT"};
   world_.member("gw-4") = {"gw-4", "left", kNever};
-  world_.security->unconfirmed = {"gw-5"};
+  world_.security.unconfirmed = {"gw-5"};
   world_.At(5, [&] {
     world_.member("gw-5").state = "dead";
-    world_.security->unconfirmed.clear();
+    world_.security.unconfirmed.clear();
   });
   const Shown shown = RunIt(world_, {.now = true});
   EXPECT_EQ(shown.exit, 0);
@@ -625,7 +600,7 @@ TEST_F(CurrentDaemon, NowNamesEveryMemberThatIsNotLiveExceptAStoppedReplica) {
             boost::json::parse(R"(["gw-2", "gw-4", "gw-5"])"));
 }
 
-TEST_F(CurrentDaemon, NowDoesNotCallAKeyDestroyedThatARowStillHolds) {
+TEST_F(KeyChange, NowDoesNotCallAKeyDestroyedThatARowStillHolds) {
   world_.notes = {{"KEY_NOT_DESTROYED", "a row has it"}};
   const Shown shown = RunIt(world_, {.now = true});
   EXPECT_EQ(shown.exit, 0);
@@ -633,8 +608,8 @@ TEST_F(CurrentDaemon, NowDoesNotCallAKeyDestroyedThatARowStillHolds) {
               AllOf(HasSubstr("Systems still has one"), Not(HasSubstr("keys are destroyed"))));
 }
 
-TEST_F(CurrentDaemon, NowNamesTheMembersThatHaveNotConfirmed) {
-  world_.security->unconfirmed = {"gw-2", "gw-4"};
+TEST_F(KeyChange, NowNamesTheMembersThatHaveNotConfirmed) {
+  world_.security.unconfirmed = {"gw-2", "gw-4"};
   const Shown shown = RunIt(world_, {.timeout_s = 5, .now = true});
   EXPECT_EQ(shown.exit, 3);
   EXPECT_THAT(shown.text,
@@ -642,8 +617,8 @@ TEST_F(CurrentDaemon, NowNamesTheMembersThatHaveNotConfirmed) {
                     HasSubstr("still waiting for gw-2 and gw-4")));
 }
 
-TEST_F(CurrentDaemon, NowNamesAMemberOfAnEarlierRelease) {
-  world_.security->cannot_confirm = {"gw-5"};
+TEST_F(KeyChange, NowNamesAMemberOfAnEarlierRelease) {
+  world_.security.cannot_confirm = {"gw-5"};
   const Shown shown = RunIt(world_, {.now = true});
   EXPECT_EQ(shown.exit, 3);
   EXPECT_LT(shown.record.seconds, 5) << "waiting cannot help";
@@ -651,14 +626,14 @@ TEST_F(CurrentDaemon, NowNamesAMemberOfAnEarlierRelease) {
                                 HasSubstr("upgrade or restart gw-5")));
 }
 
-TEST_F(CurrentDaemon, NowDoesNotSucceedWithoutTheDatabase) {
+TEST_F(KeyChange, NowDoesNotSucceedWithoutTheDatabase) {
   world_.store_code = "DB_REFUSED";
   const Shown shown = RunIt(world_, {.timeout_s = 2, .now = true});
   EXPECT_EQ(shown.exit, 3);
   EXPECT_THAT(shown.text, HasSubstr("the old keys were not destroyed everywhere"));
 }
 
-TEST_F(CurrentDaemon, TheAdviceAfterAStallFitsTheMode) {
+TEST_F(KeyChange, TheAdviceAfterAStallFitsTheMode) {
   EXPECT_THAT(Stall({}), AllOf(HasSubstr("The members activate it once every live member has it"),
                                HasSubstr("then run `sotto keys status --wait`"),
                                HasSubstr("or run `sotto keys rotate --skip gw-3`")));
@@ -678,7 +653,7 @@ TEST_F(CurrentDaemon, TheAdviceAfterAStallFitsTheMode) {
                     HasSubstr("then run `sotto keys status --wait`")));
 }
 
-TEST_F(CurrentDaemon, AStallAfterTheActivationDoesNotAdviseAnotherRotation) {
+TEST_F(KeyChange, AStallAfterTheActivationDoesNotAdviseAnotherRotation) {
   world_.member("gw-2").seals_after = kNever;
   const Shown shown = RunIt(world_, {.timeout_s = 2, .retire_after_s = 60});
   EXPECT_EQ(shown.exit, 3);

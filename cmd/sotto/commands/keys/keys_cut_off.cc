@@ -15,7 +15,7 @@ constexpr size_t kCutOffNamesMax = 8;
 
 bool Has(const KeyHolder& member, const KeyStatus& status, const std::string& id) {
   if (member.held_id == id || member.sealing_id == id) return true;
-  // An older daemon reports only generation numbers.
+  // A member's row in the database has only generation numbers.
   return status.next.id == id && member.held.value_or(0) >= status.next.generation;
 }
 

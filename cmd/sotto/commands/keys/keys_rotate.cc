@@ -21,7 +21,6 @@
 #include "cmd/sotto/rotation/rotation_view.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/tables/key_rows.h"
 
 namespace sotto::cli {
 namespace {
@@ -40,40 +39,6 @@ struct KeysRotateFlags {
 
 json::array ArrayFrom(const std::vector<std::string>& names) {
   return json::array(names.begin(), names.end());
-}
-
-// Whether the shared database is full, and a host that is down keeps its oldest key.
-bool HasNoRoomForKey(const KeyStatus& status) {
-  const bool is_exposed = status.security && !status.security->exposed.empty();
-  return !is_exposed && status.next.generation == 0 &&
-         status.retiring.size() + 1 >= kStoredKeysMax &&
-         std::ranges::all_of(status.members, &KeyHolder::in_store) &&
-         !DownHostsKeeping(status, status.retiring.back().key.generation).empty();
-}
-
-// Several codes of `status.blocked` stop only the daemon's own work.
-bool StopsCommand(const std::string& code, const KeyStatus& status, const RotationOrder& order,
-                  const std::vector<std::string>& waiting) {
-  if (code.empty() || code == codes::kSystemsShared || code == codes::kKeyStillNeeded ||
-      code == codes::kKeyNotActivated) {
-    return false;
-  }
-  if (code == codes::kKeySpreadStalled) return !waiting.empty();
-  if (code == codes::kKeyRingFull) return !order.now || !status.security;
-  // The daemon reports a next rotation only if a new key can reach all live members. These two
-  // codes then concern hosts that are down, which delay only the schedule.
-  const bool is_about_reach = code == codes::kPeersNotReached || code == codes::kStoreNotShared;
-  return !is_about_reach || status.next_rotation_at.empty();
-}
-
-// The code that would stop the command, as far as the status of an older daemon shows it.
-std::string GuessObstacle(const KeyStatus& status, const RotationOrder& order,
-                          const std::vector<std::string>& waiting) {
-  if (!status.store.ok) return status.store.code;
-  if (StopsCommand(status.blocked.code, status, order, waiting)) return status.blocked.code;
-  const bool is_full =
-      HasNoRoomForKey(status) && StopsCommand(codes::kKeyRingFull, status, order, waiting);
-  return is_full ? codes::kKeyRingFull : "";
 }
 
 // The daemon's refusal, or else the reason why the command would start and then stall.
@@ -95,9 +60,7 @@ std::string RetireText(const KeyStatus& status, int64_t seconds) {
 }
 
 // What --now would do in step 4, given the hosts that would not get the new key.
-std::string DestroyText(const KeyStatus& status, const RotationOrder& order,
-                        std::vector<std::string> lacking) {
-  if (!status.security) return "remove " + status.active.id + " immediately";
+std::string DestroyText(const RotationOrder& order, std::vector<std::string> lacking) {
   for (const std::string& name : order.lock_out) std::erase(lacking, name);
   if (lacking.empty()) return "destroy all older keys";
   return "keep the older keys, because destroying them would lock out " + JoinWords(lacking) +
@@ -105,14 +68,9 @@ std::string DestroyText(const KeyStatus& status, const RotationOrder& order,
 }
 
 int DryRun(Context& context, ApiKeyCalls& calls, const RotationOrder& order) {
-  auto status = calls.DryRun(order.now, order.skip);
-  const bool is_checked = status.ok();
-  // An older daemon rejects that request. After any other failure, this one fails too.
-  if (!is_checked && ErrorCode(status.status()) != codes::kDaemonTimeout)
-    status = calls.Look(/*ask=*/true);
+  const auto status = calls.DryRun(order.now, order.skip);
   if (!status.ok()) return context.Fail(status.status());
-  const bool destroys = order.now && status->security;
-  const bool resumes = status->next.generation != 0 && !destroys;
+  const bool resumes = status->next.generation != 0 && !order.now;
   const uint64_t generation =
       resumes ? status->next.generation
               : std::max(status->active.generation, status->next.generation) + 1;
@@ -121,11 +79,12 @@ int DryRun(Context& context, ApiKeyCalls& calls, const RotationOrder& order) {
   const std::vector<std::string> waiting = progress.NamesOf(NodeProgress::Kind::kWaiting);
   const std::vector<std::string> skipped = progress.NamesOf(NodeProgress::Kind::kSkipped);
   std::vector<std::string> lacking = absent;
-  // An older daemon sends no list. A host that shares the database reads the new key there.
+  // sottod sends no list while its database is down. A host that shares the database reads the
+  // new key there.
   std::erase_if(lacking, [&](const std::string& name) { return status->Find(name)->in_store; });
   lacking = status->would_lock_out.value_or(lacking);
   lacking.insert(lacking.end(), skipped.begin(), skipped.end());
-  const std::string obstacle = (is_checked ? ObstacleOf : GuessObstacle)(*status, order, waiting);
+  const std::string obstacle = ObstacleOf(*status, order, waiting);
   const int64_t grace = order.now ? 0 : order.retire_after_s.value_or(status->retire_after_s);
   const json::value envelope = LocalEnvelope(
       "sotto.key_rotation_plan/1",
@@ -161,8 +120,7 @@ int DryRun(Context& context, ApiKeyCalls& calls, const RotationOrder& order) {
     if (!left.empty()) spread += "; left: " + JoinWords(left);
     line(Step::kSpread, spread);
     line(Step::kActivate, "make all members encrypt with it");
-    line(Step::kRetire,
-         order.now ? DestroyText(*status, order, lacking) : RetireText(*status, grace));
+    line(Step::kRetire, order.now ? DestroyText(order, lacking) : RetireText(*status, grace));
     const std::string warning = RotationWarning(*status, order);
     if (!warning.empty()) PrintWrapped(context, "Warning: ", warning);
     if (const std::string left_key = LeftKeyWarning(*status); !left_key.empty())
@@ -183,7 +141,6 @@ RotationRecord Watch(Context& context, KeyCalls& calls, const RotationOrder& ord
 int Finish(Context& context, const ApiClient& client, const RotationRecord& record,
            const RotationOrder& order) {
   if (record.end != RotationEnd::kDone) return context.Fail(RotationComplaint(record, order));
-  if (!record.own_retention.empty()) NoteWrapped(context, OwnRetentionText(record.own_retention));
   std::vector<std::string> warnings;
   if (order.now || order.after_eviction) warnings = OldDatabaseWarnings(client, record);
   if (!record.left_key.empty()) warnings.push_back(record.left_key);
@@ -233,10 +190,7 @@ int RotateToNewKey(Context& context) {
   order.after_eviction = true;
   for (int round = 1;; ++round) {
     RotationRecord record = Watch(context, calls, order);
-    // An older daemon resumes a key from before the eviction, which the evicted host may have.
-    const bool is_old_key = record.resumed && !record.automatic && round == 1;
-    const bool is_exposed =
-        is_old_key || record.progress.completion.stage == KeyChangeStage::kExposed;
+    const bool is_exposed = record.progress.completion.stage == KeyChangeStage::kExposed;
     if (record.end != RotationEnd::kDone || !is_exposed)
       return Finish(context, *client, record, order);
     if (round < kRoundsMax) continue;

@@ -115,18 +115,14 @@ void TellWhoLacksIt(Context& context, const KeyStatus& status, uint64_t generati
   std::vector<std::string> names;
   for (const KeyHolder& member : status.members) {
     if (!IsKnown(member)) continue;
-    const bool may_import = !member.in_store && (!member.living || member.answered);
-    if (!may_import || member.held.value_or(0) >= generation) continue;
+    const bool is_separate = !member.in_store && (!member.living || member.answered);
+    if (!is_separate || member.held.value_or(0) >= generation) continue;
     names.push_back(member.name + " (" + (member.state.empty() ? "down" : member.state) + ")");
   }
   if (names.empty()) return;
   const bool is_one = names.size() == 1;
   NoteWrapped(context, JoinWords(names) + (is_one ? " lacks" : " lack") +
                            " the key. A host gets it from any member when it reconnects.");
-  NoteWrapped(
-      context,
-      "A host that runs release 0.1.0 may need a copy. Run `sotto keys export --to FILE` here, "
-      "then `sotto keys import --prepared --from FILE` on that host.");
 }
 
 int ActivateRefused(Context& context, const ApiClient& client, const KeysStepsFlags& flags,
@@ -136,7 +132,7 @@ int ActivateRefused(Context& context, const ApiClient& client, const KeysStepsFl
     const std::vector<KeyHolder> members = MembersWhere(client, [&](const KeyHolder& member) {
       return member.living && member.held.value_or(0) < generation;
     });
-    // With a separate database, a member of an earlier release gets the key only from a file.
+    // A member with a separate database can also get the key from a file.
     std::vector<KeyHolder> apart = members;
     std::erase_if(apart, [](const auto& member) { return member.in_store || !member.answered; });
     std::vector<std::string> lacking = NamesOf(members);
@@ -171,8 +167,6 @@ absl::StatusOr<int> RunActivate(Context& context, const KeysStepsFlags& flags) {
   if (const auto response = client.Call(api::kGetKeyStatus); response.ok()) {
     const KeyStatus status = ReadKeyStatus(*response);
     TellWhoLacksIt(context, status, generation);
-    const std::vector<std::string> older = MembersWithOwnRetention(status);
-    if (retire_after.has_value() && !older.empty()) NoteWrapped(context, OwnRetentionText(older));
     if (status.remark.code == codes::kSystemsShared) {
       NoteWrapped(context, "Warning: " + status.remark.code + ": " + status.remark.message);
     }
