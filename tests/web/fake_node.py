@@ -31,7 +31,7 @@ def member(name: str, number: int) -> Json:
             "incarnation": {"boot_number": 3, "counter": 1}, "boot_id": f"{number:016x}",
             "rtt_s": 0.0003 + number * 0.0001 if number else None, "suspected_by": [],
             "dies_in_s": None, "certificate_sha256": f"{number:02x}"[-2:] * 32,
-            "certificate_not_after": utc((300 + number) * DAY_S), "version": "0.2.0"}
+            "certificate_not_after": utc((300 + number) * DAY_S), "version": "0.9.0"}
 
 
 def instance(service: str, host: Json, status: str = "passing", reason: str | None = None) -> Json:
@@ -47,8 +47,8 @@ def healthy_cluster(names: list[str]) -> Json:
     return {
         "/v1/members": members,
         "/v1/status": {
-            "cluster": "edge", "node": names[0], "version": "0.2.0", "up_s": 7200,
-            "health": "healthy", "notes": [], "boot_id": "01",
+            "cluster": "edge", "node": names[0], "version": "0.9.0", "up_s": 7200,
+            "health": "healthy", "notes": [], "findings": [], "ready": True, "boot_id": "01",
             "views": {"agree": len(names) - 1, "known": len(names) - 1},
             "standing": {"isolated": False, "minority": False},
             "advertised": members[0]["addresses"], "key": {"id": KEY, "algorithm": "AES-256-GCM"},
@@ -70,6 +70,7 @@ def healthy_cluster(names: list[str]) -> Json:
                       "rows": {a: {b: "udp" for b in tested if b != a} for a in tested}},
         "/v1/services": [instance(one["tags"]["role"], one) for one in members],
         "/v1/state": [],
+        "/v1/vips": [],
         "/v1/leases": {"state": "no_voters", "voters": [], "leases": []},
     }
 
@@ -113,6 +114,11 @@ class FakeNode(socketserver.ThreadingUnixStreamServer):
         self.add_event("user_event", sender, name=title, payload=payload, lamport=len(self.events),
                        payload_base64=base64.b64encode(payload.encode()).decode(), **fields)
 
+    def add_finding(self, code: str, level: str, layer: str, text: str, **fields: Any) -> None:
+        self.responses["/v1/status"]["findings"].append(
+            {"code": code, "level": level, "layer": layer, "text": text, "members": [],
+             "command": f"sotto explain {code}", **fields})
+
     def kill(self, name: str, age_s: float = 0, evidence: str = "no UDP or TCP reply") -> None:
         """Changes every response as the death of a member would."""
         observer = self.responses["/v1/status"]["node"]
@@ -130,6 +136,8 @@ class FakeNode(socketserver.ThreadingUnixStreamServer):
             del reach["rows"][name]
             for row in reach["rows"].values():
                 del row[name]
+        self.add_finding("MEMBER_DEAD", "yellow", "network", f"{name} is dead", members=[name],
+                         command=f"sotto members show {name}")
         self.cases[name] = [{"began": utc(-age_s - 4), "ended": utc(-age_s), "end": "died",
                              "accusers": [{"name": observer, "said": "suspect", "text": evidence}]}]
         self.add_event("suspected", name, age_s + 4, by=[observer], detail=evidence)

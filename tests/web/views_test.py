@@ -64,6 +64,9 @@ def troubled(node):
     keys = data["/v1/keys/status"]
     keys["next"] = {"generation": 5, "id": NEW_KEY}
     keys["security"]["unmet"] = [{"code": "KEY_EXPOSED", "message": "old-1 has the active key"}]
+    node.add_finding("KEY_EXPOSED", "red", "keys", "old-1 has the active key")
+    node.add_finding("SERVICE_FAILING", "yellow", "services", "web fails on web-10",
+                     subject="web", command="sotto services web")
     for holder in keys["members"][:3]:
         holder.update(held=5, held_id=NEW_KEY)
 
@@ -73,6 +76,7 @@ def minority(node):
         node.kill(name, 60)
     node.responses["/v1/status"]["standing"]["minority"] = True
     node.responses["/v1/leases"] = leases("no_majority", "vip", "web-1", False, "unreachable")
+    node.add_finding("LOCK_NO_MAJORITY", "red", "locks", "no lock can be acquired")
     node.errors["/v1/services"] = (503, "STATE_NOT_READY", "the node has not synchronized yet")
     node.errors["/v1/keys/status"] = (500, "DB_UNAVAILABLE", "the database does not answer")
 
@@ -80,6 +84,7 @@ def minority(node):
 def earlier_release(node):
     without_services(node)
     node.responses["/v1/status"]["version"] = "0.1.0"
+    del node.responses["/v1/status"]["findings"], node.responses["/v1/leases"]
     del node.responses["/v1/keys/status"]["security"]
 
 
@@ -96,8 +101,11 @@ def hostile(node):
     data, name = node.responses, html("name")
     data["/v1/members"][1].update(tags={html("tag"): html("value")}, version=html("version"),
                                   addresses=[html("address")])
-    data["/v1/status"].update(cluster=html("cluster"), notes=[
-        {"code": "HANDLER_TROUBLE", "level": "yellow", "text": html("note")}])
+    data["/v1/status"]["cluster"] = html("cluster")
+    node.add_finding("HANDLER_TROUBLE", "yellow", "handlers", html("note"))
+    node.add_finding("KEY_PLAIN", "yellow", "keys", html("blocked"))
+    node.add_finding("SERVICE_FAILING", "yellow", "services", html("service"),
+                     subject=html("service"))
     data["/v1/services"] = [{**instance(html("service"), data["/v1/members"][1], "failing",
                                         html("reason")),
                              "id": html("id"), "labels": {html("label"): html("text")}}]
@@ -208,7 +216,7 @@ class ViewsTest(SiteTest):
 
     def test_the_page_of_a_member(self):
         page = self.open("troubled", "members/web-2")
-        page.expect("#details", "dead for 10 min", "10.0.0.14:7950", "zone=fra-1", "0.2.0")
+        page.expect("#details", "dead for 10 min", "10.0.0.14:7950", "zone=fra-1", "0.9.0")
         page.expect("#certificate", "CN=edge CA")
         page.expect("#suspicions", "Declared dead after 4 s", "no UDP or TCP reply")
         page.expect("#instances", "member dead")
@@ -231,7 +239,7 @@ class ViewsTest(SiteTest):
         page.go("keys")
         page.expect("#keys", "The database does not answer", "sotto explain DB_UNAVAILABLE")
 
-    def test_an_earlier_release_is_not_a_fault(self):
+    def test_an_unsupported_release_is_not_called_healthy(self):
         page = self.open("earlier_release", "services")
         page.expect("#services", "Not supported by this daemon", "version 0.1.0")
         page.go("members/gw-2")
@@ -241,12 +249,9 @@ class ViewsTest(SiteTest):
         page.go("locks")
         page.expect("#locks", "Not supported by this daemon")
         page.go("keys")
-        page.expect("#evictions", "Not supported by this daemon")
+        page.expect("#evictions", "No evictions")
         page.go("")
-        page.expect("#cluster h2", "Healthy")
-        requests = self.sites["earlier_release"].node.requests
-        self.assertEqual([requests[f"/v1/{path}"] for path in ("services", "state", "leases")],
-                         [0, 0, 0])
+        page.expect("#cluster", "Unknown", "This sottod is too old")
 
     def test_an_unknown_route_is_requested_once_for_each_run_of_the_daemon(self):
         node = self.sites["without_services"].node
@@ -398,11 +403,11 @@ class LiveUpdatesTest(unittest.TestCase):
 
     def test_the_verdict_has_the_level_of_the_worst_problem(self):
         node, page = self.start(), self.open()
-        for one, level in zip(node.responses["/v1/services"], ("warning", "critical")):
-            one.update(status="failing", served=False)
+        for level, shown in (("yellow", "warning"), ("red", "critical")):
+            node.add_finding("SERVICE_FAILING", level, "services", f"gw is {level}", subject="gw")
             node.add_event("announced", "gw-1")
-            page.expect(f"#health .{level}", "Needs attention")
-        page.expect("#cluster.critical", "Service gw is down")
+            page.expect(f"#health .{shown}", "Needs attention")
+        page.expect("#cluster.critical", "is red")
         for one in node.responses["/v1/services"][2:]:
             one.update(status="draining", served=False)
         node.add_event("announced", "gw-1")
@@ -430,14 +435,11 @@ class LiveUpdatesTest(unittest.TestCase):
         page.go("")
         page.expect("#cluster.ok", "Healthy")
         self.assertNotIn("Locks", page.text("nav"))
-        for state, level, problem, code in (
-                ("ok", "warning", "Lock voter gw-2 is down", "LOCK_VOTER_DOWN"),
-                ("no_majority", "critical", "No lock can be acquired", "LOCK_NO_MAJORITY"),
-                ("needs_reset", "critical", "No lock can be acquired", "LOCK_RESET_NEEDED")):
-            node.responses["/v1/leases"] = leases(state, "vip", "gw-2", False, "disk_failed")
-            page.expect("#attention", f"sotto explain {code}")
-            page.expect(f"#cluster.{level}", "Needs attention", problem)
-            page.expect("nav a", "Locks 1")
+        node.responses["/v1/leases"] = leases("ok", "vip", "gw-2", False, "disk_failed")
+        node.add_finding("LOCK_VOTER_DOWN", "yellow", "locks", "Lock voter gw-2 is down")
+        page.expect("#attention", "sotto explain LOCK_VOTER_DOWN")
+        page.expect("#cluster.warning", "Needs attention", "Lock voter gw-2 is down")
+        page.expect("nav a", "Locks 1")
 
     def test_a_cut_off_node_without_voters_has_no_lock_problem(self):
         node, page = self.start(with_a_lock), self.open("locks")
@@ -459,7 +461,6 @@ class LiveUpdatesTest(unittest.TestCase):
 
         def prepare(node):
             with_a_lock(node)
-            node.responses["/v1/status"]["version"] = "0.5.0"
             node.responses["/v1/vips"] = [vip]
         node, page = self.start(prepare), self.open("locks")
         page.expect("#vips tr", "10.0.3.100/24 vip gw-2 gw-1, web-1")
@@ -608,7 +609,6 @@ class LiveUpdatesTest(unittest.TestCase):
 
     def test_an_expiry_that_no_finding_reports_is_shown(self):
         def prepare(node):
-            node.responses["/v1/status"]["findings"] = []
             end = node.responses["/v1/members"][1]["certificate_not_after"] = utc(10.5 * DAY_S)
             node.responses["/v1/certs/members"][1].update(not_after=end, expiry="soon")
         self.start(prepare)

@@ -39,17 +39,6 @@ bool IsUnknownRoute(const absl::Status& status) {
          api::IsUnknownOption(status);
 }
 
-// The page has no expiry rule, so it needs the field `expiry` even from an older daemon.
-void CompleteCertificates(json::value& response) {
-  json::array* const rows = response.as_object()["data"].if_array();
-  if (rows == nullptr) return;
-  for (json::value& row : *rows) {
-    if (!row.is_object()) continue;
-    const std::string expiry = api::ExpiryOf(api::FromJson<api::Certificate>(row));
-    row.get_object()["expiry"] = expiry;
-  }
-}
-
 }  // namespace
 
 struct NodeFeed::Source {
@@ -59,16 +48,15 @@ struct NodeFeed::Source {
   int unwatched_s = 0;  // the interval otherwise; 0: never
   Lane lane = Lane::kFast;
   std::optional<int> after_change_s;  // the interval after a membership event
-  int since_minor = 0;  // earlier versions 0.x lack the route, and would log the request as a fault
 };
 
 const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
   static const auto* const sources = new std::vector<Source>{
       {"status", api::TargetOf(api::kGetStatus), 2, 2, Lane::kFast, 0},
       {"members", api::TargetOf(api::kGetMembers, {.all = true}), 5, 5, Lane::kFast, 0},
-      {"services", api::TargetOf(api::kGetServices, {.all = true}), 2, 30, Lane::kFast, 0, 2},
-      {"leases", api::TargetOf(api::kGetLeases), 2, 0, Lane::kLeases, {}, 2},
-      {"vips", api::TargetOf(api::kGetVips, {.all = true}), 2, 0, Lane::kFast, {}, 5},
+      {"services", api::TargetOf(api::kGetServices, {.all = true}), 2, 30, Lane::kFast, 0},
+      {"leases", api::TargetOf(api::kGetLeases), 2, 0, Lane::kLeases, {}},
+      {"vips", api::TargetOf(api::kGetVips, {.all = true}), 2, 0, Lane::kFast, {}},
       {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, Lane::kSlow, 2},
       {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, Lane::kSlow, {}},
       {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, Lane::kSlow, 5},
@@ -138,23 +126,9 @@ void NodeFeed::Poll(Node* node, Lane lane) {
   } while (Sleep(kPollTurn));
 }
 
-bool NodeFeed::IsEarlierRelease(const Node& node, int minor) const {
-  const std::lock_guard lock(mutex_);
-  for (int earlier = 1; earlier < minor; ++earlier) {
-    if (node.status.version.starts_with(absl::StrCat("0.", earlier, "."))) return true;
-  }
-  return false;
-}
-
 void NodeFeed::Fetch(Node* node, const Source& source) {
-  if (IsEarlierRelease(*node, source.since_minor)) {
-    return StoreResult(node, source.part,
-                       CodedError(absl::StatusCode::kUnimplemented, codes::kApiUnknownCall,
-                                  "this version of sottod does not have this route"));
-  }
-  auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);
+  const auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);
   if (answer.ok()) {
-    if (source.part == "certificates") CompleteCertificates(*answer);
     const json::value& data = api::DataOf(*answer);
     if (source.part == "status") StoreStatus(node, api::FromJson<api::Status>(data));
     StorePart(node, source.part, json::serialize(*answer));

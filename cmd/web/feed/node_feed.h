@@ -80,7 +80,6 @@ class NodeFeed {
   explicit NodeFeed(std::function<void()> on_update) : on_update_(std::move(on_update)) {}
   static const std::vector<Source>& Sources();
   void Poll(Node* node, Lane lane);
-  bool IsEarlierRelease(const Node& node, int minor) const;
   void Fetch(Node* node, const Source& source);
   void StoreStatus(Node* node, api::Status status);
   void StoreResult(Node* node, const std::string& part, const absl::Status& result);

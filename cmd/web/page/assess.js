@@ -1,9 +1,8 @@
 // The state of the cluster, and what needs attention. sottod decides what is a problem.
 
 import {plural, sentence, splitMessage} from "./format.js";
-import {NOTE_LEVELS, byLevel, inState, memberProblems, namesOf, serviceProblem, services}
-  from "./levels.js";
-import * as older from "./older-daemons.js";
+import {NOTE_LEVELS, byLevel, inState, namesOf, nextExpiry, serviceProblem, services,
+  suspectProblems} from "./levels.js";
 import {href} from "./router.js";
 import {nodes, outage, part, partError, reachSummary} from "./store.js";
 
@@ -20,6 +19,7 @@ const VERDICT_PARTS = {
 // The view that shows more about a finding, by its layer.
 const LAYER_VIEWS = {network: "network", issuer: "keys", certificate: "keys", keys: "keys",
   locks: "locks", services: "services"};
+const EXPIRY_CODES = ["CERT_EXPIRES_SOON", "CERT_EXPIRED", "RENEWAL_OVERDUE"];
 const TOGETHER_MS = 30000;
 
 export const nodeLevel = () => (outage() ? "unknown" : HEALTH_LEVELS[part("status")?.health]);
@@ -58,7 +58,7 @@ function membershipVerdict(status) {
   const reaches = `${status.node} sees ${alive.length} of ${plural(total, "member")} as alive.`;
   const verdict = (level, title, detail) =>
     ({level, title, detail, lost, isSplit: level === "critical"});
-  if (findings()?.some(({code}) => code === "KEY_SPLIT")) {
+  if (findings().some(({code}) => code === "KEY_SPLIT")) {
     return verdict(status.health === "critical" ? "critical" : "warning", "Split by keys", reaches);
   }
   if (isPartitioned()) {
@@ -85,9 +85,11 @@ export function clusterVerdict() {
     return {level: "unknown", title: "Unknown", detail: "Cannot read the member list."};
   }
   if (!status || !part("members")) return {level: "unknown", title: "Connecting…", detail: ""};
+  if (!status.findings) {
+    return {level: "unknown", title: "Unknown", detail: "This sottod is too old. Upgrade it."};
+  }
   const verdict = membershipVerdict(status);
-  const problems = listedProblems() ?? older.clusterProblems();
-  const [worst] = [...problems, ...pathProblems(), ...readProblems()]
+  const [worst] = [...listedProblems(), ...pathProblems(), ...readProblems()]
     .filter((problem) => problem.level !== "info").sort(byLevel);
   if (worst && byLevel(worst, verdict) < 0) {
     return {...verdict, level: worst.level, detail: `${verdict.detail} ${worst.title}.`,
@@ -97,7 +99,7 @@ export function clusterVerdict() {
   return {...verdict, detail: `${verdict.detail} The network paths are not tested yet.`};
 }
 
-const findings = () => part("status")?.findings;
+const findings = () => part("status")?.findings ?? [];
 
 function problemOf({code, level, text, members: names, subject, layer, cause, remedy, command}) {
   const view = (code !== "MEMBER_DEAD" && LAYER_VIEWS[layer]) || "members";
@@ -109,11 +111,24 @@ function problemOf({code, level, text, members: names, subject, layer, cause, re
     link: href(view, item || ""), key: `${code} ${text}`, detail};
 }
 
-const listedProblems = () => findings()?.map(problemOf).concat(older.expiryProblems(findings()));
-const problemsIn = (view) => findings()?.map(problemOf)
+// A program with a bare Node reports no finding about its own certificate.
+function expiryProblems() {
+  // A missing issuer explains every member's expiry.
+  if (findings().some(({code, cause}) => code === "CERT_EXPIRES_SOON" && cause)) return [];
+  const reported = findings().filter(({code}) => EXPIRY_CODES.includes(code))
+    .flatMap((finding) => finding.members);
+  const first = nextExpiry(new Set(reported));
+  if (!first || first.level === "ok") return [];
+  return [{level: first.level, link: href("keys"), command: "sotto certs",
+    title: `The certificate of ${first.name} ` +
+      (first.level === "critical" ? "has expired" : `expires in ${first.text}`)}];
+}
+
+const listedProblems = () => [...findings().map(problemOf), ...expiryProblems()];
+const problemsIn = (view) => findings().map(problemOf)
   .filter((problem) => problem.view === view && problem.level !== "info");
-export const keyProblems = () => problemsIn("keys") ?? older.keyProblems();
-export const lockProblems = () => problemsIn("locks") ?? older.lockProblems();
+export const keyProblems = () => problemsIn("keys");
+export const lockProblems = () => problemsIn("locks");
 
 // A failed request can hide a problem, so it is a problem itself. An outage has its own banner.
 function readProblems() {
@@ -134,7 +149,7 @@ function unservedNotes() {
 // The result of the reachability test, unless a finding already gives the reason.
 function pathProblems() {
   const reach = reachSummary();
-  if (!reach?.findings || partError("reach") || problemsIn("network")?.length) return [];
+  if (!reach?.findings || partError("reach") || problemsIn("network").length) return [];
   return [{level: "warning", link: href("network"), command: "sotto reach",
     title: `Faults on ${plural(reach.tcp + reach.nothing, "network path")}`,
     detail: reach.data.findings[0].text}];
@@ -142,7 +157,6 @@ function pathProblems() {
 
 // Everything that needs attention, causes first: {level, title, detail, link, command}.
 export function attention() {
-  const extra = [...memberProblems("suspect", "warning"), ...pathProblems(), ...readProblems(),
+  return [...listedProblems(), ...suspectProblems(), ...pathProblems(), ...readProblems(),
     ...unservedNotes()];
-  return findings() ? [...listedProblems(), ...extra] : older.attention(extra);
 }

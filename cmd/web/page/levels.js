@@ -62,7 +62,8 @@ export function nextExpiry(ignored = new Set()) {
   return {...first, text: first.level === "critical" ? "expired" : duration(seconds)};
 }
 
-export function memberProblems(state, level) {
+export function suspectProblems() {
+  const [state, level] = ["suspect", "warning"];
   const list = inState(state);
   if (list.length > 2) {
     return [{level, title: `${plural(list.length, "member")} are ${state}`,
@@ -71,8 +72,7 @@ export function memberProblems(state, level) {
   }
   return list.map((member) => ({
     level, title: `${member.name} is ${state}`, link: href("members", member.name),
-    detail: state === "dead" ? `Declared dead ${duration((now() - member.since) / 1000)} ago.` :
-      `Suspected by ${nameList(member.suspected_by)}.`,
+    detail: `Suspected by ${nameList(member.suspected_by)}.`,
     command: `sotto members show ${shellWord(member.name)}`}));
 }
 

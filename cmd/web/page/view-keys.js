@@ -9,7 +9,7 @@ import {now, part} from "./store.js";
 import {eventList, fetchEvents} from "./view-events.js";
 import {expiryDate} from "./view-members.js";
 import {badge, card, columns, empty, levelIcon, memberLink, meter, missing, mono, muted, note,
-  outdated, page, problemList, stateBadge, table, tile, unsupported} from "./widgets.js";
+  outdated, page, problemList, stateBadge, table, tile} from "./widgets.js";
 
 const ROWS_MAX = 15;
 
@@ -161,6 +161,5 @@ export function keysView() {
     columns(historyCard(), card({id: "evictions", title: "Evictions"},
       exposed.length > 0 &&
         note(`Evicted, and may still have the active key: ${nameList(exposed)}`),
-      keys && !keys.security ? unsupported("evictions") :
-        eventList(evictions, "No evictions in the event history"))));
+      eventList(evictions, "No evictions in the event history"))));
 }

@@ -114,7 +114,7 @@ export function problemList(problems, limit = 12) {
     problems.length > limit && h("li", {}, muted(`and ${count(problems.length - limit)} more`)));
 }
 
-export function unsupported(subject) {
+function unsupported(subject) {
   const {node, version} = part("status") ?? {};
   return empty("Not supported by this daemon",
     `The sottod on ${node} (version ${version}) does not report ${subject}.`);
