@@ -6,9 +6,10 @@
 #ifndef SOTTO_CRYPTO_WIPED_TEXT_H_
 #define SOTTO_CRYPTO_WIPED_TEXT_H_
 
-#include <cstring>
 #include <string>
 #include <utility>
+
+#include "crypto/wipe.h"
 
 namespace sotto {
 
@@ -19,7 +20,7 @@ class WipedText : public std::string {
   WipedText(std::string text) : std::string(std::move(text)) {}
   WipedText(const WipedText&) = default;
   WipedText(WipedText&&) = default;
-  ~WipedText() { explicit_bzero(data(), size()); }
+  ~WipedText() { Wipe(data(), size()); }
 
   // The destructor of `next` wipes the former text.
   WipedText& operator=(WipedText next) noexcept {

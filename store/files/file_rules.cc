@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/wipe.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/status_macros.h"
@@ -233,9 +234,7 @@ std::string FolderOf(const std::string& path) {
 }
 
 void WipeText(std::string* text) {
-  // explicit_bzero cannot be optimised away. Short texts live inside the object, which this covers
-  // too.
-  explicit_bzero(text->data(), text->size());
+  Wipe(text->data(), text->size());
   text->clear();
 }
 

@@ -6,7 +6,7 @@ import pathlib
 import subprocess
 import unittest
 
-from core_file import find_secrets, private_scalar
+from core_file import find_in_registers, find_secrets, private_scalar
 from local_cluster import (BUILT, Cluster, Host, Programs, call_api, free_port,
                            skip_without_root, temporary_directory)
 from lock_databases import MariadbServer, PostgresServer
@@ -43,9 +43,9 @@ class CoreFileTest(unittest.TestCase):
         self.secrets[f"CA key{len(self.secrets)}"] = private_scalar(path)
 
     def dumped(self, node):
-        return {f"{name} at {address:#x}"
+        return [f"{name} at {address:#x}"
                 for name, address, region in find_secrets(self.cluster.pid(node), self.secrets)
-                if "dd" not in region.flags}
+                if "dd" not in region.flags]
 
     def check(self, *nodes):
         """A key that is in use is in ordinary memory for that moment, so the check waits."""
@@ -130,6 +130,17 @@ class CoreFileTest(unittest.TestCase):
 
     def test_hosts_with_a_kek(self):
         self.operate_hosts(self.create_kek(), {})
+
+    def test_the_registers_of_idle_threads_have_no_key(self):
+        cluster = self.cluster
+        cluster.place("a", Host(environment=self.create_kek()))
+        cluster.init("a")
+        self.remember_cluster_key("a")
+        cluster.join("b", cluster.invite("a"))
+        cluster.wait_for_members()
+        # Reading the registers wakes a thread, so only the first search can find a key.
+        for name in "ab":
+            self.assertEqual(list(find_in_registers(cluster.pid(name), self.secrets)), [])
 
     def test_replicas_with_a_kek(self):
         self.operate_replicas(PostgresServer, self.create_kek(), "rsa:2048")
