@@ -44,7 +44,8 @@ bool SetAuthorityKeyId(X509* cross, X509* ca) {
 // so the result is self-issued and does not count against the path length of 0 (RFC 5280, 6.1.4).
 absl::StatusOr<std::string> CrossSign(const Credentials& ca, const Certificate& successor) {
   X509* const issuer = ca.certificate()->native().x509.get();
-  EVP_PKEY* const key = ca.native().key.get();
+  SOTTO_ASSIGN_OR_RETURN(const internal::EvpPkeyPtr loaded, ca.native().LoadKey());
+  EVP_PKEY* const key = loaded.get();
   const internal::X509Ptr cross(X509_dup(successor.native().x509.get()));
   if (!cross) return internal::MakeFailed("out of memory");
   const bool is_signed = SetAuthorityKeyId(cross.get(), issuer) &&

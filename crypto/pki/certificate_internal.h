@@ -17,6 +17,7 @@
 #include "crypto/pki/kept_evictions.h"
 #include "crypto/pki/member_pattern.h"
 #include "crypto/pki/revocation_internal.h"
+#include "crypto/secret_bytes.h"
 
 namespace sotto {
 
@@ -57,7 +58,11 @@ struct TrustStore::Native {
 };
 
 struct Credentials::Native {
-  internal::EvpPkeyPtr key;
+  // Use this instead of the members. Keep the result only while you sign.
+  absl::StatusOr<internal::EvpPkeyPtr> LoadKey() const;
+
+  internal::EvpPkeyPtr key;  // null for a CA, because a core file would contain it
+  SecretBytes ca_key_pem;
 };
 
 namespace internal {

@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "crypto/pki/authority.h"
+#include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/private_key_der_internal.h"
 #include "crypto/pki/public_key_internal.h"
 #include "gossip/base/bytes.h"
@@ -84,6 +86,13 @@ TEST(PrivateKeyDerTest, AChangedByteNeverGivesAnotherSignerUnderTheSamePublicKey
     EXPECT_TRUE(signature.ok() && VerifyNative(decoded.get(), "text", *signature)) << at;
   }
   ERR_clear_error();
+}
+
+TEST(PrivateKeyDerTest, ACaKeyIsDecodedOnlyWhileItSigns) {
+  const PemPair pair = CreateAuthority("edge", SigningKeyKind::kP256, 1'800'000'000).value();
+  const CredentialsRef ca = Credentials::FromPem(pair.certificate_pem, pair.key_pem).value();
+  EXPECT_TRUE(ca->certificate()->VerifySignature("text", ca->Sign("text").value()));
+  EXPECT_EQ(ca->native().key, nullptr);
 }
 
 }  // namespace
