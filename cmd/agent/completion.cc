@@ -38,7 +38,8 @@ Completion<EvictionStage> JudgeEviction(const std::vector<std::string>& unheard,
     missing.insert(missing.end(), unheard.begin(), unheard.end());
     return {EvictionStage::kRevokingTokens, missing};
   }
-  return {unheard.empty() ? EvictionStage::kDone : EvictionStage::kEarlierRelease, unheard};
+  missing = unheard.empty() ? issuers_pending : unheard;
+  return {missing.empty() ? EvictionStage::kDone : EvictionStage::kEarlierRelease, missing};
 }
 
 }  // namespace sotto

@@ -39,7 +39,7 @@ Completion<KeyChangeStage> JudgeKeyChange(uint64_t generation,
 enum class EvictionStage : uint8_t {
   kSpreading,       // a member has not stored the eviction, and would delay the key change too
   kRevokingTokens,  // an issuer has not confirmed that the host's tokens are revoked
-  kEarlierRelease,  // only members of an earlier release are missing, and they may never confirm
+  kEarlierRelease,  // only unsupported members are missing, and they may never confirm
   kDone,
 };
 

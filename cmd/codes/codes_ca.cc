@@ -31,10 +31,10 @@ constexpr CodeInfo kCaPages[] = {
      "sotto ca status shows the hosts. Start a host that is down, or run sotto ca rotate "
      "--yes-lock-out NAME on an issuer."},
     {"CA_ROTATION_REFUSED", "The CA rotation was not started.",
-     "A planned rotation needs a valid root CA, and no member may run a release before 0.2.0. "
-     "Another replacement may also be in progress.",
-     "Check sotto ca status and the versions in sotto members -o wide. Upgrade or forget the "
-     "members that run a release before 0.2.0."},
+     "A planned rotation needs a valid root CA, and every live member must have the capabilities "
+     "of a supported release. Another replacement may also be in progress.",
+     "Check sotto ca status and the versions in sotto members -o wide. Upgrade the members that "
+     "the error names."},
     {"EVICTED_ISSUER",
      "An evicted or replaced host may have a CA key that the cluster still trusts.",
      "The host was an issuer. Eviction revokes its own certificate, but its CA key can sign new "

@@ -15,7 +15,7 @@ constexpr CodeInfo kRotationPages[] = {
      "Run `sotto keys status`. It names the member and its problem."},
     {"KEY_NOT_DESTROYED", "Some members may still accept a leaked key, or Systems still holds it.",
      "Leaked keys are destroyed only when every known host uses a newer key, because a host that "
-     "is down would be locked out. A member of a release before 0.3.0 cannot confirm the "
+     "is down would be locked out. A member of an unsupported release cannot confirm the "
      "destruction. As a note, the code means that the row ClusterEncryptionKey still holds a "
      "leaked or exposed key. A cluster with its own row does not write that one.",
      "Start or upgrade the named hosts. To lock out a host that is down, run `sotto keys rotate "

@@ -289,9 +289,10 @@ constexpr CodeInfo kTrustPages[] = {
     {"TLS_VERSION", "The peer does not support TLS 1.3.", "The peer is probably not sottod.",
      "Check the address and port in gossip.join."},
     {"VERSION_MISMATCH", "This node and its peer run incompatible versions.",
-     "They have no protocol version in common. As a health warning, it means that a member is too "
-     "old to serve a subscription to a topic prefix.",
-     "Compare `sotto version` on both nodes and upgrade the older one."},
+     "They have no protocol version in common. As a finding, it names members that run a release "
+     "before 0.9.0. An old version alone is only a note. A member that also lacks a required "
+     "capability delays scheduled key rotations and planned CA rotations.",
+     "Compare the versions with `sotto members -o wide`, and upgrade the older nodes."},
 };
 
 }  // namespace

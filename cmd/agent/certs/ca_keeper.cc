@@ -8,6 +8,7 @@
 
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/replica_certificate.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/removal.h"
@@ -146,7 +147,7 @@ CaHosts CaKeeper::Hosts() {
   CaHosts hosts;
   for (const std::set<std::string>* names : {&census.dead, &census.left, &to_renew_.names()}) {
     for (const std::string& name : *names) {
-      if (!roster_.IsEvicted(name)) hosts[name].is_earlier_release = census.legacy.contains(name);
+      if (!roster_.IsEvicted(name)) hosts.try_emplace(name);
     }
   }
   const std::map<std::string, CertificateRef> certificates = env_.MemberCertificates();
@@ -162,7 +163,9 @@ CaHosts CaKeeper::Hosts() {
     if (!is_live && census.gone.contains(member.name) && !hosts.contains(member.name)) continue;
     const auto used = certificates.find(member.name);
     if (used == certificates.end() && roster_.IsEvicted(member.name)) continue;
-    CaHost& host = hosts[member.name] = {is_live, RunsEarlierRelease(member), nullptr, ""};
+    const bool lacks_capabilities =
+        is_live && SupportOf(member) == MemberSupport::kLacksCapabilities;
+    CaHost& host = hosts[member.name] = {is_live, lacks_capabilities, nullptr, ""};
     if (used == certificates.end()) continue;
     host.certificate = used->second;
     CertificateRef signer = FindCa(*trust, known[host.certificate->sha256()]);

@@ -40,12 +40,12 @@ std::vector<CaStatus::Host> CaSteps(const TrustStore& trust, const CaHosts& host
   std::vector<CaStatus::Host> steps;
   for (const auto& [name, host] : hosts) {
     CaStatus::Host step{name, host.ca};
-    if (step.ca == newest && !(is_rotating && host.is_live && host.is_earlier_release)) {
+    if (step.ca == newest && !(is_rotating && host.lacks_capabilities)) {
       step.step = CaStep::kDone;
     } else if (!host.is_live) {
       step.step = IsLockedOut(trust, name) ? CaStep::kLockedOut : CaStep::kDown;
     } else if (is_rotating) {
-      step.step = host.is_earlier_release ? CaStep::kEarlierRelease : CaStep::kRenewing;
+      step.step = host.lacks_capabilities ? CaStep::kEarlierRelease : CaStep::kRenewing;
     }
     steps.push_back(std::move(step));
   }

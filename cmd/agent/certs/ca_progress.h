@@ -17,9 +17,9 @@ namespace sotto {
 // What this node knows about one host.
 struct CaHost {
   bool is_live = false;
-  bool is_earlier_release = false;
-  CertificateRef certificate;  // null: unknown, or no longer trusted
-  std::string ca;              // the fingerprint of the trusted CA that signed it, or empty
+  bool lacks_capabilities = false;  // it is live, and may be unable to follow a rotation
+  CertificateRef certificate;       // null: unknown, or no longer trusted
+  std::string ca;                   // the fingerprint of the trusted CA that signed it, or empty
 };
 using CaHosts = std::map<std::string, CaHost>;
 

@@ -86,7 +86,7 @@ absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
   }
   std::vector<std::string> earlier;
   for (const auto& [name, host] : hosts) {
-    if (host.is_earlier_release) earlier.push_back(name);
+    if (host.lacks_capabilities) earlier.push_back(name);
     if (host.is_live && host.certificate && IsVouched(*host.certificate)) {
       return RotationRefused(name +
                              " has a company certificate, which no issuer can renew. Change the CA "
@@ -95,8 +95,8 @@ absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
   }
   if (earlier.empty()) return absl::OkStatus();
   return RotationRefused(absl::StrCat(
-      "members of a release before 0.2.0 cannot follow a CA rotation: ",
-      absl::StrJoin(earlier, ", "), ". Upgrade them, or remove them with sotto forget"));
+      "members of an unsupported release may not follow a CA rotation: ",
+      absl::StrJoin(earlier, ", "), ". Upgrade them, or stop them and run sotto forget"));
 }
 
 absl::Status CaRotator::Begin(const PemPair& successor) {

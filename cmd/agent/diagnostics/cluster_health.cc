@@ -10,6 +10,7 @@
 #include "cmd/agent/findings/finding_kinds.h"
 #include "cmd/agent/findings/locks.h"
 #include "cmd/agent/hosts/member_list.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "cmd/agent/lease/vip_survey.h"
 #include "gossip/base/error_codes.h"
 
@@ -82,6 +83,8 @@ std::vector<HealthNote> DiagnoseCluster(const AgentStatus& status) {
   if (status.view->standing.left) return notes;
   AddMemberReports(status, notes);
   if (std::optional<HealthNote> split = FindKeySplit(status)) notes.push_back(*std::move(split));
+  if (auto unsupported = FindUnsupportedMembers(*status.view))
+    notes.push_back(*std::move(unsupported));
   AddUnheldAddresses(status, notes);
   const auto services = status.failing_services->NotesFor(*status.cluster_state);
   notes.insert(notes.end(), services->begin(), services->end());

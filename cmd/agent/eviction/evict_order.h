@@ -29,7 +29,7 @@ struct EvictOutcome {
   std::vector<std::string> still_knows;
   std::vector<std::string> unwritable;       // of `unheard`: refuse the host, but cannot store that
   std::vector<std::string> down;             // known hosts that are not live
-  std::vector<std::string> earlier_release;  // live members that run one
+  std::vector<std::string> earlier_release;  // live members that lack a required capability
   bool was_issuer = false;                   // the host has the key of a trusted CA
   bool has_store_access = false;             // it may still read the shared database
   std::vector<std::string> admitted_hosts;   // other hosts that its join tokens admitted

@@ -11,6 +11,7 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/eviction/token_revocation.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "crypto/pki/admission_entries.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
@@ -180,9 +181,8 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, const Evictor::Parts&
   std::merge(spread.pending.begin(), spread.pending.end(), spread.unwritable.begin(),
              spread.unwritable.end(), std::back_inserter(outcome.unheard));
   const std::shared_ptr<const NodeView> view = env.View();
-  outcome.earlier_release = NamesOfLive(*view, [&](const MemberInfo& member) {
-    return member.name != order.name && RunsEarlierRelease(member);
-  });
+  outcome.earlier_release = MembersLackingCapabilities(*view);
+  std::erase(outcome.earlier_release, order.name);
   outcome.down = keys.DownHosts(*view);
   outcome.issuers_down = IssuersDown(env, parts.roster);
   const TrustStoreRef trust = env.Trust();

@@ -23,7 +23,7 @@ inline constexpr char kAdviceForStoring[] =
 inline constexpr char kAdviceForNeedsKey[] =
     "No new CA key yet: $0. If this lasts, run sotto issuer add $1 on another issuer";
 inline constexpr char kAdviceForEarlierRelease[] =
-    "Running a release before 0.2.0: $0. Upgrade sotto there";
+    "Running an unsupported release: $0. Upgrade sotto there";
 inline constexpr char kAdviceForDown[] =
     "Down: $0. Start each host, or run sotto ca rotate --yes-lock-out $1 on an issuer";
 // Any of these hosts may be the stolen one, so the operator must choose whom to invite.

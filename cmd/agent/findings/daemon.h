@@ -21,11 +21,6 @@ inline constexpr auto kGroupMarkMissing =
 inline constexpr auto kGroupLostInRejoin =
     Case<1>(kGroupFamily, "these members lost their limited group in a rejoin: $0")
         .WithCode(codes::kGroupRulesNotEnforced);
-inline constexpr auto kGroupRulesUnsupported =
-    Case<1>(kGroupFamily,
-            "these members run a release before 0.4.0, which does not enforce the rules of limited "
-            "groups: $0")
-        .WithCode(codes::kGroupRulesNotEnforced);
 inline constexpr auto kLimitedIssuer =
     Case<1>(kGroupFamily, "a limited group must not contain an issuer, but the CA key is on $0")
         .WithCode(codes::kGroupHostPrivileged);

@@ -11,6 +11,7 @@
 #include "cmd/agent/findings/keys.h"
 #include "cmd/agent/findings/locks.h"
 #include "cmd/agent/findings/network.h"
+#include "cmd/agent/findings/releases.h"
 #include "cmd/agent/findings/services.h"
 #include "cmd/agent/keys/unmet.h"
 
@@ -83,6 +84,7 @@ constexpr FindingKind kAll[] = {
     kStateNotReadyKind,
     kStateSyncFailingKind,
     kGroupFamily,
+    kVersionMismatchKind,
     kHandlerTroubleKind,
     kReloadFailedKind,
     kRestartNeededKind,

@@ -15,7 +15,7 @@
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/findings/daemon.h"
-#include "cmd/agent/groups/group_audit.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -25,12 +25,6 @@ namespace {
 
 constexpr std::chrono::milliseconds kRuleConfirmTimeout{1'500};
 constexpr std::chrono::milliseconds kRuleFetchPause{500};
-
-GroupKeeper::Names MembersNotEnforcing(const NodeView& view) {
-  return NamesOfLive(view, [](const MemberInfo& member) {
-    return !member.is_self && (member.claims->capabilities & kCapabilityGroupRules) == 0;
-  });
-}
 
 }  // namespace
 
@@ -159,7 +153,7 @@ absl::StatusOr<RuleOutcome> GroupKeeper::Set(const std::string& group, const std
                         "run the command again");
   }
   outcome.is_changed = outcome.entry.allow != former;
-  if (!allow.empty()) outcome.not_enforcing = MembersNotEnforcing(*env_.View());
+  if (!allow.empty()) outcome.not_enforcing = MembersLackingCapabilities(*env_.View());
   return outcome;
 }
 
@@ -169,7 +163,6 @@ void GroupKeeper::AddNotes(std::vector<HealthNote>* notes) const {
   if (std::ranges::all_of(GroupEntries(trust->record()), is_lifted)) return;
   for (HealthNote& note : FindPrivileged(GroupRulesOf(trust->record())))
     notes->push_back(std::move(note));
-  NoteNotEnforced(findings::kGroupRulesUnsupported, MembersNotEnforcing(*env_.View()), notes);
 }
 
 }  // namespace sotto

@@ -16,7 +16,7 @@ struct RuleOutcome {
   GroupEntry entry;
   bool is_changed = false;
   std::vector<std::string> unconfirmed;    // members that have not stored the entry
-  std::vector<std::string> not_enforcing;  // members of earlier releases
+  std::vector<std::string> not_enforcing;  // members that lack a required capability
 };
 
 // Returns `wanted` with the rule in canonical form, and with a version above the current entry's.

@@ -73,7 +73,7 @@ struct KeyOverview {
   bool has_leaked_keys = false;      // leaked keys are still accepted, because of `needing`
   std::vector<std::string> needing;
   std::vector<std::string> unconfirmed;     // live, and have not confirmed that keys are destroyed
-  std::vector<std::string> cannot_confirm;  // live earlier releases, and programs with own keys
+  std::vector<std::string> cannot_confirm;  // unsupported members, and programs with own keys
 
   std::vector<HealthNote> notes = {};  // about the Systems row
   absl::Status obstacle = {};          // the result of CheckRotation, if it was requested

@@ -12,7 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/agent_status.h"
 #include "cmd/agent/certs/issuer_files.h"
-#include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/database/store_probe.h"
 #include "gossip/base/coded_error.h"
@@ -219,8 +219,7 @@ void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
       is_exposed = claim.is_exposed || ledger.Verdict(claim.sealing_id) != KeyMark::kNone;
     }
     if (is_exposed) out->exposed.push_back(member.name);
-    const bool lacks_labels = answer != answers.end() && answer->second.claim.orders_digest == 0;
-    if (lacks_labels || !KnowsLeakOrders(member) || programs.contains(member.name)) {
+    if (!HasRequiredCapabilities(member) || programs.contains(member.name)) {
       out->cannot_confirm.push_back(member.name);
     }
   }

@@ -55,8 +55,8 @@ Unmet KeysStillNeeded(const std::vector<std::string>& down,
 
 Unmet KeysNotConfirmed(std::vector<std::string> members) {
   std::string text = absl::StrCat("Destroyed keys may still be accepted by ", NameList(members),
-                                  ". Start the host if it is down, upgrade it if it runs a release "
-                                  "before 0.3.0, or run `sotto status` on it.");
+                                  ". Start the host if it is down, upgrade it if it runs an "
+                                  "unsupported release, or run `sotto status` on it.");
   return {codes::kKeyNotDestroyed, std::move(text), std::move(members)};
 }
 

@@ -13,6 +13,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/agent/enroll/token.h"
+#include "cmd/agent/findings/releases.h"
+#include "cmd/agent/hosts/member_support.h"
+#include "cmd/agent/keys/unmet.h"
 #include "cmd/api/json_text.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
@@ -385,8 +388,13 @@ absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request) {
 Answer PostInvite(const Call& call, const api::InviteRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(InviteParams params, InviteParamsOf(request));
   const PlannedChange change{.group = params.group, .allow = params.allow};
-  SOTTO_ASSIGN_OR_RETURN(const auto warnings, GuardChange(call, change, request.strict));
+  SOTTO_ASSIGN_OR_RETURN(auto warnings, GuardChange(call, change, request.strict));
   SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.cluster().Invite(params));
+  if (!params.allow.empty()) {
+    const std::vector<std::string> names = MembersLackingCapabilities(*call.backend.Look().view);
+    if (!names.empty())
+      warnings.push_back(findings::kRuleMayNotBeEnforced.NoteAbout(names, NameList(names)));
+  }
   for (const GroupEntry& entry : call.backend.cluster().ListGroupRules()) {
     if (entry.group == params.group) params.allow = entry.allow;
   }

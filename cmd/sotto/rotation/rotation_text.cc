@@ -291,7 +291,7 @@ Complaint NotDestroyedComplaint(const RotationRecord& record, const RotationOrde
   complaint.message =
       JoinNames(security.cannot_confirm) + " cannot confirm that the old keys are destroyed";
   complaint.Add("why",
-                "A member that runs a release before 0.3.0, or a program that manages its own "
+                "A member that runs an unsupported release, or a program that manages its own "
                 "keys, may still accept them");
   complaint.Add("state", state + "All other live members have destroyed the old keys");
   return complaint.Add("do", "upgrade or restart " + JoinNames(security.cannot_confirm) +

@@ -27,7 +27,8 @@ TEST(Completion, AnEvictionNeedsEveryLiveMemberAndTheCurrentIssuers) {
   EXPECT_THAT(JudgeEviction({}, {"b", "old"}, {"old"}), IsAt(kRevokingTokens, "b"));
   EXPECT_THAT(JudgeEviction({"old"}, {"b"}, {"old"}), IsAt(kRevokingTokens, "b", "old"));
   EXPECT_THAT(JudgeEviction({"old"}, {"old"}, {"old"}), IsAt(kEarlierRelease, "old"));
-  EXPECT_THAT(JudgeEviction({}, {"old"}, {"old"}), IsAt(kDone));
+  EXPECT_THAT(JudgeEviction({}, {"old"}, {"old"}), IsAt(kEarlierRelease, "old"));
+  EXPECT_THAT(JudgeEviction({}, {}, {"old"}), IsAt(kDone));
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/agent/hosts/member_support.h"
 #include "cmd/server/admin/admin_backend.h"
 #include "gossip/base/coded_error.h"
 
@@ -36,6 +37,7 @@ inline MemberInfo MakeMember(const std::string& name, MemberState state, Instant
   claims.addresses = {LoopbackEndpoint(7950)};
   claims.addresses[0].ip[15] = name.back() & 0x0f;  // gw-3 has 127.0.0.3
   claims.tags = {{"role", "gateway"}};
+  claims.capabilities = kRequiredCapabilities;
   claims.not_after_unix_s = 1'800'000'000;
   member.claims = std::make_shared<const AliveClaims>(std::move(claims));
   auto statement = std::make_shared<Statement>();

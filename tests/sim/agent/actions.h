@@ -81,8 +81,6 @@ void DamageFile(World& world);
 void JumpClock(World& world);
 void Vanish(World& world);
 void Reset(World& world);
-// The member of an earlier release stays down until the cluster heals.
-void CrashLegacy(World& world);
 // A new host joins and the oldest one vanishes.
 void ReplaceOldest(World& world);
 

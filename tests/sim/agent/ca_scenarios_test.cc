@@ -36,6 +36,25 @@ bool RotateUntilFlush(CaCluster& cluster, bool is_compromised, int flushes) {
   return accepted > before;
 }
 
+TEST(CaSim, APlannedRotationWaitsForAMissingCapabilityButNotForAnOldVersion) {
+  CaCluster cluster(1, 3, 1);
+  Host& old = cluster.hosts[2];
+  old.version = "0.8.0";
+  const auto rotations_with = [&](uint64_t capabilities) {
+    old.capabilities = capabilities;
+    cluster.Crash(old);
+    cluster.Start(old);
+    cluster.Wait(12'000);
+    cluster.RotateCa(cluster.hosts[0]);
+    cluster.Wait(1'000);
+    return cluster.result.counts["ca_rotate"];
+  };
+  EXPECT_EQ(rotations_with(kRequiredCapabilities & ~kCapabilityGroupRules), 0u);
+  EXPECT_EQ(rotations_with(kRequiredCapabilities), 1u);
+  cluster.CheckFinishes();
+  EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+}
+
 TEST(CaSim, AReplacementThatMeetsADiskErrorFinishesOrChangesNothing) {
   for (const bool is_compromised : {false, true}) {
     for (int flushes = 0; flushes < 7; ++flushes) {

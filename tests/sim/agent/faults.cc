@@ -188,13 +188,6 @@ void Reset(World& world) {
   if (host != nullptr && MayLoseHost(world)) ResetHost(world, *host);
 }
 
-void CrashLegacy(World& world) {
-  Host* host = world.Pick([](const Host& one) { return one.node && one.role == Role::kLegacy; });
-  if (host == nullptr) return;
-  world.Note("crash", host->name);
-  host->node = nullptr;
-}
-
 void ReplaceOldest(World& world) {
   Join(world);
   if (!MayLoseHost(world)) return;

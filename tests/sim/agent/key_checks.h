@@ -16,7 +16,7 @@
 //             Damage is reported. Exempt: a deleted file that the members replace in full.
 //             A host remembers only real keys. Exempt: the keys that the liar has named.
 //   schedule  The key's age stays bounded. Exempt: "disturbed"; the time of a partition, a wrong
-//             clock, a lone host or an earlier release. That release pauses the schedule.
+//             clock or a lone host.
 //             A certificate alone obtains no key.
 //   sharing   No schedule makes a key while another program uses a host's Systems table, even if
 //             that host is down. The schedule resumes afterwards.

@@ -247,7 +247,7 @@ void Rotate(World& world) {
   // The evicted host also rotates, together with the members that have not heard of it.
   Host* host = world.Pick([](const Host& one) { return one.node && one.is_evicted; });
   if (host == nullptr || world.rng.Chance(1, 2)) {
-    host = world.Pick([](const Host& one) { return one.node && one.role != Role::kLegacy; });
+    host = world.Pick([](const Host& one) { return one.node != nullptr; });
   }
   if (host != nullptr) RotateOn(world, *host);
 }

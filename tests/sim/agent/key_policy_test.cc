@@ -28,7 +28,7 @@ void StopUntilOverdue(World& world, const std::vector<Host*>& hosts) {
   Wait(world, 100);
 }
 
-TEST(OverdueKey, WaitsForAnOldReleaseThatTheRestartedHostsDoNotKnow) {
+TEST(OverdueKey, WaitsForAnUnsupportedMemberThatTheRestartedHostsDoNotKnow) {
   // The second host returns with the first one, or long after it.
   for (const int alone_s : {0, 20}) {
     Play({{.hosts = 4, .names = {"a", "b", "c", "d"}}},
@@ -37,7 +37,7 @@ TEST(OverdueKey, WaitsForAnOldReleaseThatTheRestartedHostsDoNotKnow) {
            Wait(world, 10);
            Host& old = AddHost(world, a.node->ring().sealing(), IssuedPair("old"),
                                ClusterAuthority().pair.certificate_pem, "");
-           old.role = Role::kLegacy;
+           old.capabilities = 0;
            old.side = 1;
            StopUntilOverdue(world, {&a, &b});
            StartHost(world, old);
@@ -52,6 +52,24 @@ TEST(OverdueKey, WaitsForAnOldReleaseThatTheRestartedHostsDoNotKnow) {
            world.rotation.interval_ms = 0;
          });
   }
+}
+
+TEST(OverdueKey, WaitsForAMissingCapabilityButNotForAnOldVersion) {
+  Play({kOwn, kShared}, [](World& world, Host& a, Host&, Host&, Host& old) {
+    old.version = "0.8.0";
+    old.capabilities &= ~kCapabilityHangUp;
+    RestartHost(world, old);
+    Wait(world, 10);
+    EnableSchedule(world);
+    Wait(world, 70);
+    EXPECT_EQ(world.keys.size(), 1u);
+    const KeyId manual = RotateAndWait(world, a);
+    old.capabilities = kRequiredCapabilities;
+    RestartHost(world, old);
+    Wait(world, 60);
+    EXPECT_NE(KeyOf(a), manual);
+    world.rotation.interval_ms = 0;
+  });
 }
 
 TEST(OverdueKey, IsReplacedSoonAfterAStart) {

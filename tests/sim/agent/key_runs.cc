@@ -64,12 +64,12 @@ const std::vector<Scenario>& Scenarios() {
        Role::kLiar},
       {"churn", {ReplaceOldest, ReplaceOldest, ReplaceOldest, Restart}, 30'000, 150'000, true},
       {"clock", {JumpClock, JumpClock, JumpClock, Restart, Partition}, 20'000, 40'000, true},
-      {"legacy",
-       {Restart, Restart, Partition, Join, CrashLegacy},
-       30'000,
-       110'000,
-       true,
-       Role::kLegacy},
+      {.name = "application",
+       .actions = {Restart, Restart, Restart, Partition, BreakLink, CutDatabase, LosePower},
+       .pause_max_ms = 12'000,
+       .duration_ms = 100'000,
+       .has_schedule = true,
+       .has_application = true},
       {.name = "clusters",
        .actions = {LoadForeignDump, LoadForeignDump, StartStranger, UseDatabaseCopy, Rotate, Rotate,
                    RotateNow, Evict, Partition, Restart, CutDatabase, Join},
@@ -87,26 +87,15 @@ const std::vector<Scenario>& Scenarios() {
   return scenarios;
 }
 
-const Scenario& ApplicationScenario() {
-  static const Scenario scenario = {
-      .name = "application",
-      .actions = {Restart, Restart, Restart, Partition, BreakLink, CutDatabase, LosePower},
-      .pause_max_ms = 12'000,
-      .duration_ms = 100'000,
-      .has_schedule = true,
-      .has_application = true};
-  return scenario;
-}
-
 class Run {
  public:
   Run(uint64_t seed, const Scenario& scenario) : world_(seed), scenario_(scenario) {}
 
   SimResult ExecuteAtRandom(bool prefers_shared_store) {
-    const bool is_legacy = scenario_.last_role == Role::kLegacy;
-    const bool is_shared = scenario_.needs_shared_store || (prefers_shared_store && !is_legacy);
+    const bool is_shared =
+        scenario_.needs_shared_store || (prefers_shared_store && !scenario_.has_application);
     const Layout layout{static_cast<size_t>(world_.Between(3, 5)), is_shared,
-                        !is_legacy && world_.rng.Chance(is_shared ? 2 : 1, 4), scenario_.last_role};
+                        world_.rng.Chance(is_shared ? 2 : 1, 4), scenario_.last_role};
     world_.has_key_cache = scenario_.needs_shared_store && world_.rng.Chance(1, 2);
     return Execute(layout, [this](World& /*world*/) { Disturb(); });
   }
@@ -157,13 +146,7 @@ class Run {
     world_.is_lossy = false;
     world_.RunUntil(std::max(world_.now_ms + 1'000, world_.faults_end_ms));
     world_.Note("heal", "");
-    for (Host& host : world_.hosts) {
-      if (host.role == Role::kLegacy || host.role == Role::kUnlabelled) {
-        host.role = Role::kHonest;  // an upgrade
-        host.node = nullptr;
-      }
-      StartHost(world_, host);
-    }
+    for (Host& host : world_.hosts) StartHost(world_, host);
     // A host cannot start until the shared table is repaired.
     const int64_t end_ms = world_.now_ms + kHealMaxMs;
     while (const Host* down =
@@ -293,16 +276,14 @@ class Run {
   }
 
   void NoteFaults() {
-    bool has_partition = false, has_legacy = false;
+    bool has_partition = false;
     size_t running = 0;
     for (const Host& host : world_.hosts) {
       has_partition = has_partition || host.side != 0;
-      has_legacy = has_legacy || host.role == Role::kLegacy;
       running += host.node ? 1 : 0;
       if (host.clock_offset_ms != 0) schedule_free_ms_ = world_.now_ms;
     }
-    if (has_partition || has_legacy || running < 2 || is_row_shared_)
-      schedule_free_ms_ = world_.now_ms;
+    if (has_partition || running < 2 || is_row_shared_) schedule_free_ms_ = world_.now_ms;
   }
 
   void CheckSchedule() {
@@ -311,9 +292,6 @@ class Run {
                   world_.hosts[0].name);
     }
     for (const Host& host : world_.hosts) {
-      if (host.role == Role::kLegacy && world_.keys.size() > 1) {
-        world_.Fail("schedule: the key changed without the earlier release on " + host.name);
-      }
       if (!host.node || world_.now_ms - host.disturbed_ms < kGraceMs) continue;
       const int64_t used_ms = world_.keys[host.node->sealing()].first_used_ms;
       if (world_.now_ms - std::max(used_ms, schedule_free_ms_) > kAgeMaxMs) {
@@ -359,10 +337,6 @@ SimResult RunKeys(uint64_t seed) {
   const std::vector<Scenario>& scenarios = Scenarios();
   const Scenario& scenario = scenarios[seed % scenarios.size()];
   const bool prefers_shared_store = (seed / scenarios.size() + seed % scenarios.size()) % 2 == 1;
-  // Both scenarios need separate databases, so they take turns.
-  if (scenario.last_role == Role::kLegacy && prefers_shared_store) {
-    return Run(seed, ApplicationScenario()).ExecuteAtRandom(/*prefers_shared_store=*/false);
-  }
   return Run(seed, scenario).ExecuteAtRandom(prefers_shared_store);
 }
 

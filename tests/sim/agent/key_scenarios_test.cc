@@ -189,26 +189,27 @@ TEST(LateKeys, AFullRingOrAMistypedRowDoesNotBlockTheReplacement) {
   });
 }
 
-TEST(LateKeys, AMemberOfVersion020IsReportedUntilItIsUpgradedOrGone) {
-  Play({{4, false, false, Role::kUnlabelled}},
-       [](World& world, Host& a, Host& b, Host&, Host& old) {
-         const auto warns = [&] {
-           Wait(world, 25);
-           EXPECT_EQ(Reports(*a.node, "KEY_NOT_DESTROYED"), Reports(*b.node, "KEY_NOT_DESTROYED"));
-           return Reports(*a.node, "KEY_NOT_DESTROYED");
-         };
-         EXPECT_FALSE(warns());
-         FinishRotateNow(world, a);
-         RestartHost(world, a);
-         EXPECT_TRUE(warns());
-         old.node = nullptr;
-         EXPECT_FALSE(warns());
-         StartHost(world, old);
-         EXPECT_TRUE(warns());
-         old.role = Role::kHonest;
-         RestartHost(world, old);
-         EXPECT_FALSE(warns());
-       });
+TEST(LateKeys, AnUnsupportedMemberIsReportedUntilItIsUpgradedOrGone) {
+  Play({kOwn}, [](World& world, Host& a, Host& b, Host&, Host& old) {
+    old.capabilities = kCapabilityState;
+    RestartHost(world, old);
+    const auto warns = [&] {
+      Wait(world, 25);
+      EXPECT_EQ(Reports(*a.node, "KEY_NOT_DESTROYED"), Reports(*b.node, "KEY_NOT_DESTROYED"));
+      return Reports(*a.node, "KEY_NOT_DESTROYED");
+    };
+    EXPECT_FALSE(warns());
+    FinishRotateNow(world, a);
+    RestartHost(world, a);
+    EXPECT_TRUE(warns());
+    old.node = nullptr;
+    EXPECT_FALSE(warns());
+    StartHost(world, old);
+    EXPECT_TRUE(warns());
+    old.capabilities = kRequiredCapabilities;
+    RestartHost(world, old);
+    EXPECT_FALSE(warns());
+  });
 }
 
 // ---- evictions ----------------------------------------------------------------------------------
@@ -564,22 +565,6 @@ TEST(KeyProgress, ALeakedPreparedKeyCausesNoBusyLoop) {
     Wait(world, 30);
     b.storage.writes_left = Storage::kUnlimited;
   });
-}
-
-TEST(KeyProgress, AKeyOfVersion020IsReplacedOnce) {
-  Play({{4, false, false, Role::kUnlabelled}, {4, false, true, Role::kUnlabelled}},
-       [](World& world, Host& a, Host&, Host& c, Host& old) {
-         FinishRotateNow(world, a);
-         EvictOn(world, a, c);
-         ExpectSameKey(world, a, old);
-         const size_t keys = world.keys.size();
-         RotateOn(world, old);
-         ExpectSameKey(world, a, old);
-         RotateAndWait(world, a);
-         Wait(world, 120);
-         EXPECT_EQ(KeyOf(old), KeyOf(a));
-         EXPECT_EQ(world.keys.size(), keys + 3);
-       });
 }
 
 }  // namespace

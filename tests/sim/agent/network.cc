@@ -81,7 +81,7 @@ KeyId StreamKey(const SimNode& node, const Greeting* theirs) {
   return is_newer ? named->id() : node.sealing();
 }
 
-Greeting Greet(SimNode& from, SimNode& to, const Greeting* theirs) {
+Greeting Greet(SimNode& from, const Greeting* theirs) {
   Greeting greeting;
   KeyCourier* const courier = from.courier();
   for (const ClusterKeyRef& key : from.ring().keys()) {
@@ -91,7 +91,7 @@ Greeting Greet(SimNode& from, SimNode& to, const Greeting* theirs) {
   greeting.sealing = StreamKey(from, theirs);
   if (courier == nullptr) return greeting;
   greeting.known = courier->KnownKeys();
-  if (from.knows_labels() && to.knows_labels()) greeting.labels = courier->Labels();
+  greeting.labels = courier->Labels();
   greeting.history_digest = courier->HistoryDigest();
   greeting.sealing_number = courier->NumberOf(greeting.sealing);
   return greeting;
@@ -135,9 +135,7 @@ struct StreamEnd {
     if (newer ? *newer != other.key : node.ring().Find(other.key) == nullptr) return false;
     if (newer) node.ConsiderSealing(*newer);
     if (other.history.empty()) return true;
-    node.courier()->MergeUnlimitedHistory(
-        node.knows_labels() ? other.history
-                            : absl::StrReplaceAll(other.history, {{"labels ", "? "}}));
+    node.courier()->MergeUnlimitedHistory(other.history);
     return true;
   }
 
@@ -188,7 +186,7 @@ class Stream {
     if (!server.Accepts(client)) return;
     world.Count("message");
     world.Note("stream", absl::StrCat(client.host().name, " ", server.host().name));
-    server_.Prepare(client, nullptr);
+    server_.Prepare(nullptr);
     receiver_ = &client_;
   }
 
@@ -213,9 +211,9 @@ class Stream {
 
  private:
   struct End {
-    void Prepare(SimNode& peer, const Greeting* theirs) {
+    void Prepare(const Greeting* theirs) {
       const std::shared_ptr<SimNode> self = node.lock();
-      sent = Greet(*self, peer, theirs);
+      sent = Greet(*self, theirs);
       if (self->courier() != nullptr) exchange.AddDigests(self->record(), &sent.record);
     }
     // Returns false if this end closes the stream.
@@ -249,7 +247,7 @@ class Stream {
       return Sync(client, server);
     }
     if (theirs.record.tells_evicted) client.LearnRecord(theirs.record.evicted);
-    client_.Prepare(server, &theirs);
+    client_.Prepare(&theirs);
     if (client.courier() != nullptr && client_.exchange.NeedsPart(client.record(), theirs.record)) {
       return client_.exchange.AddPart(client.record(), &own.record) ? &server_ : nullptr;
     }
@@ -262,13 +260,13 @@ class Stream {
     Hear(server, theirs);
     if (theirs.record.tells_evicted) {
       server.LearnRecord(theirs.record.evicted);
-      server_.Prepare(client, &theirs);
+      server_.Prepare(&theirs);
       Preamble* const own = &server_.sent.record;
       return server_.exchange.AddPart(server.record(), own) ? &client_ : nullptr;
     }
     TakeOffers(server, client, theirs);
     if (!theirs.wants_keys) return Sync(client, server);
-    server_.Prepare(client, &theirs);
+    server_.Prepare(&theirs);
     return server_.AddOffers(theirs) ? &client_ : nullptr;
   }
 

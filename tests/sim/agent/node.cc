@@ -37,11 +37,8 @@ AgentConfig ConfigOf(const World& world, const Host& host) {
 std::shared_ptr<const AliveClaims> ClaimsOf(const Host& host) {
   auto claims = std::make_shared<AliveClaims>();
   claims->addresses = {ParseEndpoint(host.address()).value()};
-  claims->software = "sim";
-  if (host.role == Role::kLegacy) return claims;
-  claims->capabilities = kCapabilityState;
-  if (host.role != Role::kUnlabelled)
-    claims->capabilities |= kCapabilityBus | kCapabilityGroupRules;
+  claims->software = host.version;
+  claims->capabilities = host.capabilities;
   return claims;
 }
 
@@ -54,7 +51,6 @@ absl::Status SimNode::Start(World* world, Host* host) {
   SOTTO_RETURN_IF_ERROR(node->Open());
   host->node = node;
   StartDialing(*node);
-  if (!node->agent_) return absl::OkStatus();
   CheckAfterStart(*node);
   node->agent_->Begin();
   node->StepWithin(0);
@@ -76,15 +72,7 @@ absl::Status SimNode::Open() {
   });
   const auto database = AccessDatabase(host_.database, &host_.storage, !world_.shared_database);
   table_ = std::make_shared<KeyTable>(database, kCluster, [this] { return UnixMs(); });
-  KeyStartup start{.config = ConfigOf(world_, host_), .database = database};
-  if (host_.role != Role::kLegacy) return OpenAgent(start.config, database);
-
-  start.unix_ms = [this] { return UnixMs(); };
-  SOTTO_ASSIGN_OR_RETURN(start.state, NodeState::Open(host_.directory, kCluster, host_.name));
-  SOTTO_ASSIGN_OR_RETURN(const KeyOptions keys, OpenKeys(start, nullptr));
-  SOTTO_ASSIGN_OR_RETURN(const TlsFiles files, ReadTlsFiles(start.config));
-  SOTTO_RETURN_IF_ERROR(ReloadTls(ToMaterial(files)));
-  return SetKeys({keys.keyring->ring().Keys(), keys.keyring->ring().sealing});
+  return OpenAgent(ConfigOf(world_, host_), database);
 }
 
 absl::Status SimNode::OpenAgent(const AgentConfig& config, std::shared_ptr<Database> database) {
@@ -103,7 +91,7 @@ absl::Status SimNode::OpenAgent(const AgentConfig& config, std::shared_ptr<Datab
     }
   }
   SOTTO_RETURN_IF_ERROR(ReloadTls(ToMaterial(agent_->tls->files())));
-  TellRecord(/*has_new_evictions=*/false);
+  courier()->OnRecord(record());
   is_withholding_keys_ = !reconciler()->parts().orders.may_pass_keys();
   SOTTO_RETURN_IF_ERROR(RefreshKeys());
   return agent_->Connect();

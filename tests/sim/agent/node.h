@@ -45,12 +45,10 @@ class SimNode final : public AgentEnv,
 
   World& world() const { return world_; }
   Host& host() const { return host_; }
-  // Role::kLegacy has no agent. Its reconciler and its courier are null.
   AgentParts& agent() const { return *agent_; }
   KeyReconciler* reconciler() const { return agent_ ? agent_->keys.get() : nullptr; }
   KeyCourier* courier() const { return agent_ ? &agent_->keys->gossip() : nullptr; }
   KeyTable& table() const { return *table_; }
-  bool knows_labels() const { return agent_ && host_.role != Role::kUnlabelled; }
   // Whether this process has offered no key yet, because it had to read the table's orders first.
   bool is_withholding_keys() const { return is_withholding_keys_; }
   // The table's rows as the reconciler plans with them.
@@ -191,7 +189,6 @@ class SimNode final : public AgentEnv,
                 const std::vector<RecordEntry>& crosses = {}) const;
   absl::Status Load(std::string ca_pem, const CertificateRef& own, const std::string& lines);
   void DropUntrusted();
-  void TellRecord(bool has_new_evictions);
   void StoreRecord();
   void AnswerRecordQuery(const ReceivedQuery& query);
 

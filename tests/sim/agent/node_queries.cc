@@ -90,14 +90,11 @@ void SimNode::OnQuery(const Host& from, uint64_t number, std::string_view name,
   std::memcpy(query.id.bytes.data(), &received_count_, sizeof(received_count_));
   received_[query.id] = {from.node, number, name == kKeysQueryName};
   if (name == kKeysQueryName) return AnswerKeysQuery(std::move(query));
-  if (!agent_) return Answer(query.id, "");
   if (name == kEvictedQueryName) return AnswerRecordQuery(query);
   Spawn(0, [this, query] { Answer(query.id, AnswerAgentQuery(query)); });
 }
 
 void SimNode::AnswerKeysQuery(ReceivedQuery query) {
-  if (!agent_) return Answer(query.id, EncodeKeyClaim({1, 1, sealing(), sealing()}));
-  if (!knows_labels()) absl::StrReplaceAll({{" orders=", " ?"}}, &query.payload);
   const std::vector<std::string> words = absl::StrSplit(query.payload, ' ');
   uint64_t generation = 0;
   if (!absl::SimpleAtoi(words.front(), &generation)) generation = 0;
@@ -132,7 +129,6 @@ void SimNode::Answer(const QueryId& query, std::string_view payload) {
   if (received.mapped().is_about_keys) {
     NoteClaim(*this, payload);
     if (host_.role == Role::kLiar) text = FalseClaim(*this, *asker, payload);
-    if (!knows_labels()) absl::StrReplaceAll({{" orders=", " ?"}}, &text);
   }
   SendAnswer(*this, asker->host(),
              [&from = host_, number = received.mapped().number, text](SimNode& to) {

@@ -94,7 +94,7 @@ absl::Status SimNode::Load(std::string ca_pem, const CertificateRef& own,
   DropUntrusted();
   if (former == nullptr || former->record().Digest() == record().Digest()) return absl::OkStatus();
   world_.Note("record_learned", absl::StrCat(host_.name, " ", record().evictions().size()));
-  TellRecord(former->evictions().Digest() != trust_->evictions().Digest());
+  courier()->OnRecord(record());
   CheckNewRecord(*this);
   writer_.OnChanged();
   StoreRecord();
@@ -133,15 +133,6 @@ absl::Status SimNode::MergeRecord(std::string_view lines) {
   LearnRecord(lines);
   if (record().Covers(lines)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kInvalidArgument, "RECORD_INVALID", "a line was rejected");
-}
-
-void SimNode::TellRecord(bool has_new_evictions) {
-  if (knows_labels()) return courier()->OnRecord(record());
-  ClusterRecord without_orders;
-  without_orders.Merge(record().evictions().Text(), kCluster, trust_->authorities());
-  courier()->OnRecord(without_orders);
-  if (!has_new_evictions) return;
-  for (const ClusterKeyRef& key : ring_.keys()) courier()->OnExposed(key->id());
 }
 
 void SimNode::StoreRecord() {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "cmd/agent/enroll/invitations.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "cmd/agent/keys/revocation/key_labels.h"
 #include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "crypto/keyring.h"
@@ -36,9 +37,7 @@ class SimNode;
 
 enum class Role : uint8_t {
   kHonest,
-  kLiar,        // runs the production code, and also sends what liar.h makes up
-  kLegacy,      // runs an earlier release that keeps one key and cannot receive others
-  kUnlabelled,  // models version 0.2.0 with its own database: it has marks, but no orders or labels
+  kLiar,  // runs the production code, and also sends what liar.h makes up
 };
 
 // The cluster at the start of a run.
@@ -96,6 +95,9 @@ struct Host {
   std::shared_ptr<const AliveClaims> claims;  // of its last process
   size_t key = 0;                             // which of the shared private keys it joined with
   Role role = Role::kHonest;
+  // What its next process announces.
+  std::string version = "sim";
+  uint64_t capabilities = kRequiredCapabilities;
   std::shared_ptr<SqlConnection> database;
   Storage storage;
   int64_t clock_offset_ms = 0;

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
 
@@ -127,9 +127,9 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
   const KeyAnswers answers = parts_.survey.Answers();
   const std::set<std::string> programs = parts_.sharing.Get().programs;
   const std::shared_ptr<const NodeView> view = parts_.env.View();
-  std::set<std::string_view> earlier;
+  std::set<std::string_view> unable;
   for (const MemberInfo& member : view->members) {
-    if (!HasCapabilities(member)) earlier.insert(member.name);
+    if (!HasRequiredCapabilities(member)) unable.insert(member.name);
   }
   std::set<std::string> asked;
   for (LivingMember& member : parts_.survey.Living(rows)) asked.insert(std::move(member.name));
@@ -148,14 +148,14 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
   }
   std::vector<std::string> names;
   for (const std::string& name : asked) {
-    if (earlier.contains(name) || programs.contains(name)) continue;
+    if (unable.contains(name) || programs.contains(name)) continue;
     KeyClaim claim;
     if (name == parts_.settings.node) {
       parts_.ledger.Describe(&claim);
     } else if (const auto answer = answers.find(name); answer != answers.end()) {
       claim = answer->second.claim;
     }
-    const bool lacks_orders = claim.orders_digest != 0 && claim.orders_digest != orders;
+    const bool lacks_orders = claim.orders_digest != orders;
     if (lacks_orders || claim.leak_digest != digest || claim.stale_keys != 0) names.push_back(name);
   }
   return names;
@@ -172,11 +172,8 @@ std::vector<std::string> LeakCleanup::Uninformed(const ClusterRows& rows) const 
   const KeyLabels labels = parts_.ledger.labels();
   if (labels.leaks.size() == labels.OpenLeaks().size()) return names;
   std::set<std::string> all(names.begin(), names.end());
-  const std::shared_ptr<const NodeView> view = parts_.env.View();
-  for (const MemberInfo& member : view->members) {
-    if (member.is_self || !IsLiving(member.state) || KnowsLeakOrders(member)) continue;
-    if (!parts_.roster.IsEvicted(member.name)) all.insert(member.name);
-  }
+  for (std::string& name : MembersLackingCapabilities(*parts_.env.View()))
+    all.insert(std::move(name));
   return {all.begin(), all.end()};
 }
 

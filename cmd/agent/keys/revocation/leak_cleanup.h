@@ -63,11 +63,11 @@ class LeakCleanup {
   std::set<std::string> WouldLockOut(const ClusterRows& rows) const;
   // The known hosts that may still need a leaked key, sorted.
   std::vector<std::string> Needing(const ClusterRows& rows) const;
-  // The members of this version that have not confirmed this node's orders, sorted: the live ones,
+  // The supported members that have not confirmed this node's orders, sorted: the live ones,
   // and those that this node's order was meant for.
   std::vector<std::string> Unconfirmed(const ClusterRows& rows) const;
   // The members that may still accept destroyed keys, sorted. They have not confirmed this node's
-  // order, or they are live and their release cannot enforce a leak order.
+  // order, or they are live and lack a required capability.
   std::vector<std::string> Uninformed(const ClusterRows& rows) const;
 
  private:

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/events/change_report.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/events/answer_pace.h"
@@ -157,6 +158,10 @@ std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTa
   if (absl::Status paused = plan.is_scheduled ? CheckSharedRows(rows, living) : absl::OkStatus();
       !paused.ok()) {
     plan = {.blocked = std::move(paused), .by_design = true};
+  }
+  if (plan.is_scheduled) {
+    absl::Status paused = CheckSupported(MembersLackingCapabilities(*parts_.env.View()));
+    if (!paused.ok()) plan = {.blocked = std::move(paused)};
   }
   if (plan.is_scheduled && IsLearningMembers()) {
     plan = RotationPlan();

@@ -244,6 +244,14 @@ absl::Status CheckOtherTables(const std::vector<std::string>& hosts) {
           " and may read the key there. Restart that program after each manual rotation"));
 }
 
+absl::Status CheckSupported(const std::vector<std::string>& members) {
+  if (members.empty()) return absl::OkStatus();
+  return Blocked(codes::kStoreNotShared,
+                 absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
+                              "members of an unsupported release. Upgrade ",
+                              NameList(members)));
+}
+
 void FirstRows::Note(const KeyRows& rows) {
   std::erase_if(seen_ms_, [&](const auto& first) {
     const std::optional<const KeyMember*> row = rows.LookUpMember(first.first);

@@ -148,6 +148,8 @@ absl::Status CheckCompany(const StoreSharing& sharing);
 absl::Status CheckOwnTable(const KeyRows& rows);
 // The same for the `hosts` with other databases that report such a row. OK if there is none.
 absl::Status CheckOtherTables(const std::vector<std::string>& hosts);
+// STORE_NOT_SHARED: the schedule waits for these `members`, which lack a required capability.
+absl::Status CheckSupported(const std::vector<std::string>& members);
 
 // `apart` of StoreSharing after a look: who lives and writes no row here is added, or is dead
 // without one; who lives and writes one shares this store by now, and goes, as does who was

@@ -73,7 +73,7 @@ std::string StepText(const api::CaHost& host) {
       {"renewing", "waiting for a new certificate"},
       {"storing", "has not confirmed the change yet"},
       {"needs_key", "waiting for the new CA key"},
-      {"earlier_release", "runs a release before 0.2.0"},
+      {"earlier_release", "runs an unsupported release"},
       {"down", "down"},
       {"locked_out", "down, locked out"},
       {"must_rejoin", "must rejoin with a token"}};

@@ -125,7 +125,7 @@ api::Response<api::Eviction> AwaitMembers(Context& context, const ApiClient& cli
   const double deadline = pause.Now() + context.TimeoutOr(kTimeoutS);
   for (int round = 0; pause.Now() < deadline; ++round) {
     const EvictionStage stage = JudgeEviction(envelope.data).stage;
-    // A member of an earlier release gets a few chances, since it may be only slow.
+    // An unsupported member gets a few chances, since it may be only slow.
     const bool is_done =
         stage >= (round < 2 ? EvictionStage::kDone : EvictionStage::kEarlierRelease);
     if (is_done || !pause.Sleep(kCheckEveryS)) break;
@@ -150,10 +150,9 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const api::Evicti
            " while its clock was ahead, the eviction may miss that host. When they are back, run "
            "`sotto evict " +
            name + " --forgotten`.");
-  note(data.earlier_release, "Running a release before 0.2.0: ",
-       ". Such a member cannot report a key that it shared with " + name +
-           " during a partition. If one is an issuer, run `sotto invite --end` on it to revoke its "
-           "tokens.");
+  note(data.earlier_release, "Running an unsupported release: ",
+       ". Such a member may not enforce or confirm the eviction of " + name +
+           ". If one is an issuer, run `sotto invite --end` on it to revoke its tokens.");
   if (data.ended_invitations > 0) {
     context.Note("Revoked the join token that " + name +
                  " used. Run `sotto invite` for a new one.");
@@ -191,7 +190,7 @@ Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& dat
   }
   if (std::ranges::find_first_of(unheard, data.earlier_release) != unheard.end()) {
     complaint.Add("do",
-                  "upgrade the members that run a release before 0.2.0, or add the certificate to "
+                  "upgrade the members that run an unsupported release, or add the certificate to "
                   "their sync.tls.crl with `sotto certs revoke " +
                       flags.name + "`");
   }

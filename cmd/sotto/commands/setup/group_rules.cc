@@ -54,7 +54,7 @@ absl::StatusOr<int> SetGroupRule(Context& context, const ApiClient& client,
   cost.Print(data.warnings);
   const int exit = PrintDone(context, envelope, DescribeGroupRule(data.group, data.allow));
   if (!data.not_enforcing.empty()) {
-    context.Note("Releases before 0.4.0 do not enforce the rule. Upgrade " +
+    context.Note("Members of an unsupported release may not enforce the rule. Upgrade " +
                  JoinWords(data.not_enforcing) + ".");
   }
   if (data.unconfirmed.empty()) return exit;

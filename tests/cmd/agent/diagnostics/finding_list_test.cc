@@ -11,6 +11,7 @@
 #include "cmd/agent/diagnostics/finding_reporter.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/network.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/state/state_update.h"
 
@@ -39,6 +40,10 @@ class FindingListTest : public ::testing::Test {
     view_->members[member].claims = std::make_shared<AliveClaims>(
         AliveClaims{.capabilities = kCapabilityLeases, .findings = findings});
   }
+  void Runs(size_t member, const std::string& version, uint64_t bits = kRequiredCapabilities) {
+    view_->members[member].claims = std::make_shared<AliveClaims>(AliveClaims{
+        .addresses = {*ParseEndpoint("10.0.0.1:7950")}, .software = version, .capabilities = bits});
+  }
   void Warn(const std::string& code) {
     status_.lasting_notes.push_back({code, NoteLevel::kYellow, "text"});
   }
@@ -66,6 +71,34 @@ TEST_F(FindingListTest, AMemberReportsOnlyAboutItself) {
   Reports(1, {"MEMBER_DEAD", "NO_ISSUER", "ISOLATED", "OF_A_LATER_RELEASE"});
   ASSERT_THAT(Lines(), ElementsAre("OF_A_LATER_RELEASE"));
   EXPECT_THAT(List()[0].members, ElementsAre("n1"));
+}
+
+TEST_F(FindingListTest, AnOldVersionTextIsOnlyANote) {
+  for (const char* version : {"0.9.0", "0.9.0+2615d0b", "0.10.0", "1.0.0", "", "mine", "0.8"}) {
+    Runs(1, version);
+    EXPECT_THAT(Lines(), IsEmpty()) << version;
+  }
+  Runs(1, "0.8.10+0ff67e4");
+  ASSERT_THAT(Lines(), ElementsAre("VERSION_MISMATCH"));
+  EXPECT_EQ(List()[0].level, NoteLevel::kNote);
+  EXPECT_THAT(List()[0].members, ElementsAre("n1"));
+  EXPECT_THAT(List()[0].text, HasSubstr("n1 (0.8.10+0ff67e4)"));
+  EXPECT_THAT(MembersLackingCapabilities(*view_), IsEmpty());
+}
+
+TEST_F(FindingListTest, AMissingCapabilityIsAWarningAboutThatMember) {
+  Runs(1, "0.8.0");
+  for (const uint64_t bit : {1, 4, 8, 16, 32, 64}) {
+    Runs(2, "0.9.0", kRequiredCapabilities & ~bit);
+    EXPECT_THAT(MembersLackingCapabilities(*view_), ElementsAre("n2")) << bit;
+  }
+  Runs(2, "", 0);
+  ASSERT_THAT(Lines(), ElementsAre("VERSION_MISMATCH"));
+  EXPECT_EQ(List()[0].level, NoteLevel::kYellow);
+  EXPECT_THAT(List()[0].text, HasSubstr("n1 (0.8.0), n2 (unknown version)"));
+  EXPECT_THAT(DiagnoseAgent(status_), IsEmpty()) << "this node stays healthy and ready";
+  view_->members[1].state = view_->members[2].state = MemberState::kLeft;
+  EXPECT_THAT(Lines(), IsEmpty());
 }
 
 TEST_F(FindingListTest, ALimitedHostCannotClaimThatLocksHaveStopped) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "cmd/agent/hosts/name_cursor.h"
 #include "cmd/agent/keys/key_operations.h"
 #include "cmd/agent/keys/key_reconciler.h"
@@ -83,7 +84,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
                std::shared_ptr<KeyCacheKeeper> cache = nullptr)
       : NodeEnv(nullptr, nullptr) {
     const auto claims =
-        std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kCapabilityState});
+        std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kRequiredCapabilities});
     for (size_t rank = 0; rank < members; ++rank) {
       MemberInfo& member = view_->members.emplace_back();
       member.name = NameOf(rank);
