@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/hosts/name_cursor.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -21,8 +20,6 @@ namespace {
 
 // The stored time of absence is this coarse, so that a node rarely writes while a host is down.
 constexpr int64_t kAbsenceStepMs = 600'000;
-// One such host is enough to pause the schedule, and the key history must fit into one message.
-constexpr size_t kLegacyBytesMax = 1'024;
 constexpr size_t kTombstonesMax = 1'024;
 constexpr size_t kNewcomersMax = 1'024;
 constexpr size_t kCaFingerprintBytesMax = 64;
@@ -41,7 +38,6 @@ Roster::Roster(Options options) : options_(std::move(options)) {
         StateDirectory(options_.state_dir).Read(StateFile::kRoster);
     if (body.ok()) {
       Parse(*body);
-      is_new_ = hosts_.empty();
       return;
     }
     if (ErrorCode(body.status()) != codes::kFileMissing) damage_ = body.status();
@@ -49,10 +45,10 @@ Roster::Roster(Options options) : options_(std::move(options)) {
   for (const auto& [name, absent_ms] : options_.peers) hosts_[name].absent_ms = absent_ms;
 }
 
-// Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT", and " ephemeral" for such a host.
-// More marks can follow. A tombstone is "NAME forgotten BOOT AGE TIME". 0.2.0 ignores those marks
-// and the tombstones. It also skips an unverified host, because its STATE starts with "?".
-// A newcomer is "NAME admitted TIME CA", which releases before 0.4.0 skip.
+// Each line is "NAME STATE 1 ABSENT READMITTED BOOT", and " ephemeral" for such a host. More marks
+// can follow. The STATE of an unverified host starts with "?". Older files can have another number
+// in the third column, and a mark "boot=" that replaces BOOT.
+// A tombstone is "NAME forgotten BOOT AGE TIME". A newcomer is "NAME admitted TIME CA".
 void Roster::Parse(const std::string& body) {
   on_disk_ = body;
   for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
@@ -69,18 +65,16 @@ void Roster::Parse(const std::string& body) {
       newcomers_[words[0]] = {words[0], time, words[3]};
     }
     Host host;
-    uint32_t state = 0, keys = 0;
+    uint32_t state = 0;
     if (words.size() < 6 || !IsValidMemberName(words[0]) ||
         !absl::SimpleAtoi(absl::StripPrefix(words[1], "?"), &state) ||
-        !absl::SimpleAtoi(words[2], &keys) || !absl::SimpleAtoi(words[3], &host.absent_ms) ||
+        !absl::SimpleAtoi(words[3], &host.absent_ms) ||
         !absl::SimpleAtoi(words[4], &host.readmitted_ms) ||
-        !absl::SimpleAtoi(words[5], &host.asked_boot) || state > 2 || keys > 2 ||
+        !absl::SimpleAtoi(words[5], &host.last_boot) || state > 2 ||
         host.readmitted_ms == INT64_MAX) {
       continue;
     }
     host.state = static_cast<State>(state);
-    host.keys = static_cast<Keys>(keys);
-    host.last_boot = host.asked_boot;
     host.is_unverified = words[1].starts_with('?');
     for (size_t i = 6; i < words.size(); ++i) ParseMark(words[i], &host);
     hosts_[words[0]] = host;
@@ -108,7 +102,6 @@ void Roster::ParseMark(const std::string& mark, Host* host) const {
 
 void Roster::AppendMarks(const Host& host, std::string* text) const {
   if (host.state == State::kLive || host.is_awaited) *text += " live";
-  if (host.last_boot != host.asked_boot) absl::StrAppend(text, " boot=", host.last_boot);
   if (host.row_boot == host.last_boot) absl::StrAppend(text, " database=", options_.database);
   if (host.returned_unix_ms != 0) absl::StrAppend(text, " returned=", host.returned_unix_ms);
   if (host.is_unreported) *text += " unreported";
@@ -288,10 +281,6 @@ void Roster::See(const MemberInfo& member, Host& host) {
       (member.state == MemberState::kAlive || host.boot > tombstone->second.boot)) {
     tombstones_.erase(tombstone);
   }
-  if (HasCapabilities(member)) {
-    host.keys = Keys::kTakes;
-    host.asked_boot = host.boot;
-  }
   if (member.state == MemberState::kDead && !host.was_declared_dead) {
     DeclareDead(host, (updated_ - member.since).millis());
   }
@@ -327,20 +316,11 @@ int64_t Roster::DeadMs(const Host& host) const {
 
 // For a host that the member table does not show.
 bool Roster::HasExpired(const Host& host) const {
-  if (host.keys == Keys::kTakesNone && host.state != State::kForgotten) return false;
   if (host.boot != 0) return true;  // the table has dropped it
   // This node itself may have been down for longer than the retention time.
   if (!has_met_member_) return false;
   return host.absent_ms >
          (host.state == State::kDead ? options_.keep_dead_ms : options_.keep_left_ms);
-}
-
-void Roster::NoteAnswer(const std::string& name, bool takes_keys) {
-  const std::lock_guard lock(mutex_);
-  const auto host = hosts_.find(name);
-  if (host == hosts_.end()) return;
-  host->second.keys = takes_keys ? Keys::kTakes : Keys::kTakesNone;
-  host->second.asked_boot = host->second.boot;
 }
 
 // A missing row changes nothing, because a process cannot change its database. A live host with an
@@ -419,9 +399,6 @@ Roster::Census Roster::Get() const {
     if (host.is_ephemeral) census.ephemeral.insert(census.ephemeral.end(), name);
     auto& names = is_live ? census.live : host.state == State::kLeft ? census.left : census.dead;
     names.insert(names.end(), name);
-    if (host.keys != Keys::kTakes) census.legacy.insert(name);
-    if (host.keys == Keys::kTakesNone) census.take_none.insert(name);
-    if (is_live && host.asked_boot != host.boot) census.unasked.insert(name);
   }
   return census;
 }
@@ -648,28 +625,6 @@ std::vector<Roster::Newcomer> Roster::Newcomers() const {
   return hosts;
 }
 
-std::string Roster::ExportLegacy() const {
-  std::string text;
-  for (const std::string& name : Get().take_none) {
-    if (text.size() < kLegacyBytesMax) absl::StrAppend(&text, "legacy ", name, "\n");
-  }
-  return text;
-}
-
-void Roster::InheritLegacy(std::string_view history) {
-  const std::lock_guard lock(mutex_);
-  if (!std::exchange(is_new_, false)) return;
-  for (const absl::string_view line :
-       absl::StrSplit(absl::string_view(history.data(), history.size()), '\n')) {
-    const std::vector<std::string> words = absl::StrSplit(line, ' ');
-    if (words.size() != 2 || words[0] != "legacy" || !IsValidMemberName(words[1])) continue;
-    if (hosts_.size() >= kHostsMax) return;
-    Host& host = hosts_[words[1]];
-    host.is_unverified = false;
-    if (host.keys == Keys::kUnknown) host.keys = Keys::kTakesNone;
-  }
-}
-
 absl::Status Roster::Save() {
   if (options_.state_dir.empty()) return absl::OkStatus();
   const std::lock_guard saving(save_mutex_);
@@ -680,10 +635,10 @@ absl::Status Roster::Save() {
     for (const auto& [name, host] : hosts_) {
       const State state = host.state == State::kLive ? State::kDead : host.state;
       const char* mark = host.is_ephemeral ? " ephemeral" : host.was_declared_dead ? " dead" : "";
-      absl::StrAppend(&text, name, host.is_unverified ? " ?" : " ", static_cast<int>(state), " ",
-                      static_cast<int>(host.keys), " ",
+      // COMPAT(0.9.0): without the 1, it refuses a CA rotation while the host is down.
+      absl::StrAppend(&text, name, host.is_unverified ? " ?" : " ", static_cast<int>(state), " 1 ",
                       host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ", host.readmitted_ms,
-                      " ", host.asked_boot, mark);
+                      " ", host.last_boot, mark);
       AppendMarks(host, &text);
       text += '\n';
     }

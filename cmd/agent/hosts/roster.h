@@ -2,8 +2,7 @@
 //
 // The member table forgets absent hosts when the whole cluster restarts. The roster does not. It
 // decides who counts toward the schedule's majority, and who `keys rotate --now` would lock out.
-// A host drops out when it is reset, forgotten or evicted, or after the table's retention time. A
-// member of an earlier release that cannot receive keys stays until it is upgraded or forgotten.
+// A host drops out when it is reset, forgotten or evicted, or after the table's retention time.
 // An ephemeral host counts only while it is live. A forgotten host leaves a tombstone, so that
 // nodes that were down can learn of it.
 //
@@ -58,11 +57,6 @@ class Roster {
     std::set<std::string> left;
     // Names that no longer count, although the member table or the key table may list them.
     std::set<std::string> gone;
-    // Run an earlier release, and are not known to receive keys from members.
-    std::set<std::string> legacy;
-    std::set<std::string> take_none;  // of `legacy`: have another store, and said that they cannot
-    // Live members of an earlier release that were not asked since their start.
-    std::set<std::string> unasked;
     std::set<std::string> ephemeral;  // of `live`
     bool is_self_ephemeral = false;
     bool has_met_member = false;  // since this node's start
@@ -105,8 +99,6 @@ class Roster {
   // `ephemeral_s` is above 0 for ephemeral members. A host that it omits stays what it was.
   void Update(const NodeView& view, const AdmittedAt& admitted_at,
               const std::map<std::string, int64_t>& ephemeral_s = {});
-  // A member with another store answered whether it receives keys from members.
-  void NoteAnswer(const std::string& name, bool takes_keys);
   // These hosts have a row in this node's database. The value says whether the row is up to date.
   void NoteRows(std::map<std::string, bool> rows);
   // The live hosts, or the other hosts, whose last process used this node's database.
@@ -162,21 +154,13 @@ class Roster {
   // The oldest come first.
   std::vector<Newcomer> Newcomers() const;
 
-  // Lines for the key history that name the hosts which cannot receive keys. The member table may
-  // have dropped such a host before a new node joins.
-  std::string ExportLegacy() const;
-  // Only a new node reads them, and only once, so that a forgotten host does not return.
-  void InheritLegacy(std::string_view history);
-
   // Writes the file if it changed. STATE_UNWRITABLE.
   absl::Status Save();
 
  private:
   enum class State : uint8_t { kDead = 0, kLeft = 1, kForgotten = 2, kLive = 3 };
-  enum class Keys : uint8_t { kUnknown = 0, kTakes = 1, kTakesNone = 2 };
   struct Host {
     State state = State::kDead;
-    Keys keys = Keys::kUnknown;
     bool is_ephemeral = false;
     // The member table last showed it as dead. A host that was live is also stored as kDead.
     bool was_declared_dead = false;
@@ -192,7 +176,6 @@ class Roster {
     int64_t absent_ms = 0;
     int64_t readmitted_ms = 0;  // the eviction of this name that the host is known to be newer than
     int64_t returned_unix_ms = 0;      // when this node last saw it become live
-    uint32_t asked_boot = 0;           // the boot number at which `keys` was determined
     uint32_t last_boot = 0;            // as `boot`, but stored
     std::optional<uint32_t> row_boot;  // the last boot that used this node's database
     uint32_t boot = 0;  // not stored; 0: the member table has not shown it since this start
@@ -241,7 +224,6 @@ class Roster {
   bool is_self_ephemeral_ = false;
   Instant updated_;
   std::optional<Instant> first_updated_;
-  bool is_new_ = true;     // it knew no host at its start, and has not received a key history
   std::mutex save_mutex_;  // held during Save; guards on_disk_
   std::string on_disk_ = "none";
 };

@@ -72,12 +72,6 @@ StoreSharing KeyHosts::Sharing(bool for_operator) const {
   const Roster::Census census = parts_.roster.Get();
   std::tie(out.living, out.known) = census.Voters();
   out.dead = census.dead;
-  for (const std::string& name : census.legacy) {
-    // A host that was gone before this node met it is not in `apart`, whatever store it has.
-    const bool is_unmet = census.left.contains(name) || census.take_none.contains(name);
-    const bool may_be_apart = out.apart.contains(name) || (!out.apart.empty() && is_unmet);
-    if (may_be_apart && !out.programs.contains(name)) out.legacy.insert(name);
-  }
   return out;
 }
 

@@ -233,18 +233,9 @@ void KeyReconciler::ObserveMembers(const KeyRows& rows) {
   write_status_.Update(parts_.hosts.Observe(rows, &census));
   if (census.dead.empty()) parts_.ledger.OnCaughtUp(census.live.empty() && census.left.empty());
   // If every node asked at each join, every member would answer every other. So a node asks ahead
-  // of a key change only where the rows do not show who shares its store, and asks members of
-  // earlier releases whether they can receive keys.
+  // of a key change only where the rows do not show who shares its store.
   const bool rows_tell = parts_.sharing.is_file() && !parts_.sharing.HasUnsure();
   if (!rows_tell && parts_.sharing.WantsAnswers(env_.SteadyMs())) parts_.survey.Ask({});
-  std::vector<std::string> unasked;
-  for (const std::string& name : census.unasked) {
-    if (parts_.sharing.IsApart(name)) unasked.push_back(name);
-  }
-  if (unasked.empty()) return;
-  if (parts_.survey.SinceLastAsk() >= 2 * kKeyQueryTimeoutMs)
-    parts_.survey.Ask({}, std::move(unasked));
-  parts_.scheduler.Wake(KeyWake::kHint);
 }
 
 // A key from a member is in this store before the node reports that it holds the key.

@@ -193,7 +193,7 @@ void KeyGossip::OnRecord(const ClusterRecord& record) {
 }
 
 std::string KeyGossip::HistoryFor(uint64_t digest) {
-  return parts_.ledger.Export(digest, parts_.env.UnixMs()) + parts_.roster.ExportLegacy() +
+  return parts_.ledger.Export(digest, parts_.env.UnixMs()) +
          parts_.access.Export() + parts_.provenance.Export();
 }
 
@@ -203,7 +203,6 @@ void KeyGossip::MergeUnlimitedHistory(std::string_view history) {
 }
 
 void KeyGossip::MergeHistory(std::string_view history) {
-  parts_.roster.InheritLegacy(history);
   if (parts_.access.Merge(history)) parts_.scheduler.Wake(KeyWake::kHint);
   KeyLedger& ledger = parts_.ledger;
   const uint64_t digest = ledger.Digest();

@@ -190,9 +190,6 @@ void KeySurvey::OnAnswer(uint64_t number, const std::string& member, const std::
   // An empty answer comes from a program that manages its keys itself.
   if (!claim && !payload.empty()) return;
   parts_.sharing.NoteAnswer(member, claim ? &*claim : nullptr);
-  const bool is_cut_off =
-      claim && !claim->takes_keys && claim->leak_digest == 0 && parts_.sharing.IsApart(member);
-  parts_.roster.NoteAnswer(member, !is_cut_off);
   if (!claim) return;
   if (claim->is_row_shared) parts_.shared_rows.Note(member, *claim->is_row_shared);
   const int64_t now_ms = parts_.env.UnixMs();

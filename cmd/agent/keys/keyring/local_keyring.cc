@@ -25,7 +25,7 @@ using absl::StatusCode;
 
 constexpr int64_t kAckEveryMs = 60'000;
 constexpr std::string_view kClaimVersion = "keys1";
-constexpr std::string_view kTakesKeys = "takes";  // earlier releases read no seventh word
+constexpr std::string_view kTakesKeys = "takes";
 constexpr std::string_view kExposed = "exposed";
 constexpr std::string_view kOrdersWord = "orders=";  // no member name, so version 0.2.0 skips it
 // Rows in use beyond this are somebody's, and would cost every node the opening of each.
@@ -174,7 +174,7 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
   if (text.size() > kKeyClaimBytesMax) return std::nullopt;
   const std::vector<std::string> words =
       absl::StrSplit(absl::string_view(text.data(), text.size()), ' ');
-  if (words.size() < 6 || words[0] != kClaimVersion) return std::nullopt;
+  if (words.size() < 10 || words[0] != kClaimVersion) return std::nullopt;
   KeyClaim claim;
   if (!ParseKeyWord(words[1], &claim.held, &claim.held_id) ||
       !ParseKeyWord(words[2], &claim.sealing, &claim.sealing_id) ||
@@ -192,8 +192,7 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
       claim.keks.push_back(*kek);
     }
   }
-  claim.takes_keys = words.size() > 6 && words[6] == kTakesKeys;
-  if (words.size() < 10) return claim;
+  claim.takes_keys = words[6] == kTakesKeys;
   if (!ParseNumber(std::string_view(words[7]), &claim.leak_digest) ||
       !ParseNumber(std::string_view(words[8]), &claim.stale_keys)) {
     return std::nullopt;

@@ -100,21 +100,6 @@ std::string DownHostsAdvice(std::vector<std::string> names,
                       ForgetCommandFor(names), ") or expires");
 }
 
-// CheckShared covers the live members.
-absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSharing& sharing) {
-  const std::set<std::string_view> live = LiveNames(living);
-  std::vector<std::string> down;
-  for (const std::string& name : sharing.legacy) {
-    if (!live.contains(name)) down.push_back(name);
-  }
-  if (down.empty()) return absl::OkStatus();
-  return Blocked(codes::kStoreNotShared,
-                 absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
-                              "hosts that are down and may run a release before 0.2.0: ",
-                              absl::StrJoin(down, ", "), ". Start and upgrade them, or run ",
-                              ForgetCommandFor(down)));
-}
-
 }  // namespace
 
 RotationPlan PlanActivation(const ClusterRows& rows, const std::vector<LivingMember>& living,
@@ -389,13 +374,11 @@ RotationPlan PlanRotation(const ClusterRows& rows, const std::vector<LivingMembe
     return plan;
   }
   plan.blocked = CheckShared(rows, living, sharing);
-  plan.blocked.Update(CheckLegacy(living, sharing));
   // Hosts that vanish without leaving must not stop the schedule. Rotations on both sides of a
   // partition merge, so the majority rule only avoids needless keys.
   const bool is_late = IsLongOverdue(rows, settings, now_ms);
   if (!is_late || sharing.living < 2) plan.blocked.Update(CheckCompany(sharing));
-  plan.by_design =
-      sharing.kind == DatabaseKind::kFile && !usage_due && !is_late && sharing.legacy.empty();
+  plan.by_design = sharing.kind == DatabaseKind::kFile && !usage_due && !is_late;
   if (plan.blocked.ok()) {
     plan.blocked = CheckOwnTable(rows);
     plan.by_design = !usage_due;

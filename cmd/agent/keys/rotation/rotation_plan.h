@@ -40,15 +40,13 @@ struct LivingMember {
 // stand for a server, which every host can reach.
 struct StoreSharing {
   DatabaseKind kind = DatabaseKind::kRemoteServer;
-  bool has_contacts = false;       // besides itself: configured ones, or members known from before
-  bool reached = false;            // another member was, since this start
-  std::set<std::string> apart;     // were met, keep their keys elsewhere, and were not forgotten
-  std::set<std::string> unsure;    // have a row here that may have come with a copy (RowSays)
-  std::set<std::string> programs;  // embed a node that keeps the key of its start
-  std::set<std::string> takers;    // take keys from members into stores of their own
-  size_t known = 1, living = 1;    // members, this one too
-  // Of `apart`: run an earlier release, and are not known to receive keys from members.
-  std::set<std::string> legacy = {};
+  bool has_contacts = false;        // besides itself: configured ones, or members known from before
+  bool reached = false;             // another member was, since this start
+  std::set<std::string> apart;      // were met, keep their keys elsewhere, and were not forgotten
+  std::set<std::string> unsure;     // have a row here that may have come with a copy (RowSays)
+  std::set<std::string> programs;   // embed a node that keeps the key of its start
+  std::set<std::string> takers;     // take keys from members into stores of their own
+  size_t known = 1, living = 1;     // members, this one too
   std::set<std::string> dead = {};  // count as known, but not as living
 
   DatabaseMode mode() const { return DatabaseModeOf(kind, !apart.empty()); }

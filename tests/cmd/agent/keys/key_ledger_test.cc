@@ -19,6 +19,7 @@
 #include "crypto/pki/authority.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
+#include "store/files/state_directory.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -441,14 +442,12 @@ class RosterTest : public testing::Test {
  protected:
   void Start() { roster_ = std::make_unique<Roster>(Roster::Options{folder_.path()}); }
   void SetUp() override { Start(); }
-  // The member named "old" runs an earlier release.
   Roster::Census See(const std::vector<std::pair<std::string, MemberState>>& members,
                      int64_t now_ms = kNow, int64_t admitted_ms = 0) {
     NodeView view;
     view.now = Instant() + Duration::Millis(now_ms - kNow);
     for (const auto& [name, state] : members) {
       const auto claims = std::make_shared<AliveClaims>();
-      if (name != "old") claims->capabilities = kCapabilityState;
       MemberInfo& member = view.members.emplace_back();
       member.name = name;
       member.state = state;
@@ -502,25 +501,12 @@ TEST_F(RosterTest, AnEphemeralHostCountsOnlyWhileItIsLive) {
   EXPECT_EQ(only_ephemeral.Voters(), Voters(0, 1));
 }
 
-TEST_F(RosterTest, KeepsAnEarlierReleaseUntilItIsForgotten) {
-  EXPECT_THAT(See({{"old", kAlive}}).unasked, ElementsAre("old"));
-  roster_->NoteAnswer("old", /*takes_keys=*/false);
-  EXPECT_THAT(See({{"old", kAlive}}).unasked, IsEmpty());
+TEST_F(RosterTest, ReadsTheColumnsOfOlderFiles) {
+  const StateDirectory state(folder_.path());
+  SOTTO_ASSERT_OK(state.Write(StateFile::kRoster, "a 0 0 0 0 0 boot=7\nb 0 2 0 0 3\n"));
   Start();
-  See({{"a", kAlive}});
-  EXPECT_THAT(See({{"a", kAlive}}, kNow + 400 * kDay).legacy, ElementsAre("old"));
-  EXPECT_TRUE(roster_->Forget("old"));
-  EXPECT_THAT(See({{"a", kAlive}}, kNow + 400 * kDay).legacy, IsEmpty());
-}
-
-TEST(Roster, OnlyANewNodeInheritsTheHostsThatTakeNoKeys) {
-  Roster first({}), second({});
-  first.InheritLegacy("age 1 2\nlegacy old\nlegacy \x1b\nlegacy a b\n");
-  second.InheritLegacy(first.ExportLegacy());
-  second.InheritLegacy("legacy later\n");
-  EXPECT_THAT(second.Get().take_none, ElementsAre("old"));
-  EXPECT_TRUE(second.Forget("old"));
-  EXPECT_THAT(second.ExportLegacy(), IsEmpty());
+  EXPECT_THAT(See({}).dead, ElementsAre("a", "b"));
+  EXPECT_EQ(state.Read(StateFile::kRoster).value_or(""), "a 0 1 0 0 7\nb 0 1 0 0 3\n");
 }
 
 TEST_F(RosterTest, ForgetsAHostThatLeftUntilItReturns) {

@@ -495,8 +495,12 @@ TEST(KeyClaimTest, TheLongestOneFits) {
 }
 
 TEST(KeyClaimTest, NothingElseIsOne) {
+  const std::string start = "keys1 1:00000001 1:00000001 0 - -", rest = " takes 1 0 -";
+  EXPECT_TRUE(DecodeKeyClaim(start + rest).has_value());
+  EXPECT_FALSE(DecodeKeyClaim(start).has_value());
+  EXPECT_FALSE(DecodeKeyClaim("").has_value());
   for (const std::string& text :
-       {std::string(), std::string("keys1"), std::string("keys2 1:00000001 1:00000001 0 - -"),
+       {std::string("keys1"), std::string("keys2 1:00000001 1:00000001 0 - -"),
         std::string("keys1 1 1:00000001 0 - -"), std::string("keys1 x:00000001 1:00000001 0 - -"),
         std::string("keys1 1:0000001 1:00000001 0 - -"),
         std::string("keys1 1:00000001 1:00000001 -1 - -"),
@@ -504,7 +508,7 @@ TEST(KeyClaimTest, NothingElseIsOne) {
         std::string("keys1 1:00000001 1:00000001 0 - kek"),
         std::string("keys1 99999999999999999999:00000001 1:00000001 0 - -"),
         "keys1 1:00000001 1:00000001 0 " + std::string(600, 'A') + " -"}) {
-    EXPECT_FALSE(DecodeKeyClaim(text).has_value()) << text;
+    EXPECT_FALSE(DecodeKeyClaim(text + rest).has_value()) << text;
   }
 }
 

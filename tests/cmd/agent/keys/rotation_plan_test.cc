@@ -251,7 +251,7 @@ TEST(RotationOfOneMachine, GoesOnWhereTheOthersTakeKeysFromMembers) {
     StoreSharing sharing = OneMachine({"z"});
     const RotationPlan plan = PlanOn(sharing, with_z, usage_due);
     EXPECT_EQ(plan.step, RotationStep::kNone);
-    EXPECT_THAT(plan.blocked, HasCode("STORE_NOT_SHARED")) << "an earlier release";
+    EXPECT_THAT(plan.blocked, HasCode("STORE_NOT_SHARED")) << "z takes no keys";
     EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("z does not use this store"));
     sharing.takers = {"z"};
     EXPECT_EQ(PlanOn(sharing, with_z, usage_due).step, RotationStep::kPrepare);
@@ -271,16 +271,6 @@ TEST(RotationOfOneMachine, HostsThatVanishOnlyDelayTheSchedule) {
   EXPECT_EQ(plan(2).step, RotationStep::kPrepare);
   EXPECT_THAT(plan(1).blocked, HasCode("PEERS_NOT_REACHED"));
   EXPECT_FALSE(plan(1).by_design) << "a schedule that is this late is a warning";
-}
-
-TEST(RotationOfOneMachine, AnEarlierReleaseThatIsDownPausesOnlyTheSchedule) {
-  StoreSharing sharing = OneMachine({"z"});
-  sharing.legacy = {"z"};
-  const RotationPlan plan = PlanOn(sharing, kLiving);
-  EXPECT_THAT(plan.blocked, HasCode("STORE_NOT_SHARED"));
-  EXPECT_FALSE(plan.by_design);
-  EXPECT_EQ(PlanReplacement(Table({Row(1, KeyState::kActive)}), kLiving, sharing, {}, "").step,
-            RotationStep::kPrepare);
 }
 
 TEST(PlanReplacement, IsNotBlockedByAFullRing) {
