@@ -17,7 +17,6 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/agent/hosts/member_release.h"
 #include "gossip/base/log.h"
 #include "gossip/node.h"
 #include "gossip/node/spread_record.h"

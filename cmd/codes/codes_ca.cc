@@ -46,7 +46,7 @@ constexpr CodeInfo kCaPages[] = {
      "Start an issuer; sotto certs lists them. If they are lost, run sotto issuer add --recovery "
      "FILE on another member"},
     {"ISSUER_PENDING", "A member was made an issuer and has not received the CA key yet.",
-     "The member is down, runs a release before 0.2.0, or cannot write its state directory. The "
+     "The member is down, or cannot write its state directory. The "
      "daemons keep trying.",
      "Start or repair the member. If it is gone for good, run `sotto evict NAME`. If every "
      "issuer has lost the CA key, run `sotto issuer add --recovery FILE`. Without a recovery file, "

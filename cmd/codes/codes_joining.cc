@@ -37,8 +37,7 @@ constexpr CodeInfo kJoiningPages[] = {
      "To rejoin, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. The "
      "host keeps its configuration."},
     {"EVICTIONS_FULL", "No more members can be evicted.",
-     "The list of evicted members has reached its size limit. While a member runs a release before "
-     "0.2.0, reused names take at most half of it.",
+     "The list of evicted members has reached its size limit.",
      "Replace the CA, which invalidates the certificates of all evicted hosts. See "
      "docs/ca-replacement.md."},
     {"EVICTION_INVALID", "The member cannot be evicted with this CA.",
@@ -52,18 +51,17 @@ constexpr CodeInfo kJoiningPages[] = {
     {"GROUP_RULES_NOT_ENFORCED",
      "The rule of a limited group is not fully in force, or a join could lose it.",
      "An issuer may not know a replaced host's group. A host that joined before its group's first "
-     "rule needs a renewed certificate. Releases before 0.4.0 ignore rules, and can drop them.",
-     "After a refused join, use the `sotto invite` command in the message. Otherwise upgrade all "
-     "members to 0.4.0 or later, and keep an issuer running. Set a missing rule with "
+     "rule needs a renewed certificate.",
+     "After a refused join, use the `sotto invite` command in the message. Otherwise keep an "
+     "issuer running. Set a missing rule with "
      "`sotto invite --group GROUP --no-token --allow RULE`. Evict a host that lost its group or "
      "does not renew."},
     {"GUEST_CUT", "The connection between the joining host and the inviting host was interrupted.",
      "One of the two processes stopped, or a firewall or proxy closed the connection.",
      "Run the same `sotto join` command again. The token is still valid for this host."},
     {"GUEST_TIMEOUT", "The inviting host did not respond in time.",
-     "The host is overloaded, another program is on its port, or it runs release 0.1.0, which has "
-     "no join tokens.",
-     "Run the same `sotto join` command again. If it still fails, check `sotto version` on the "
+     "The host is overloaded, or another program is on its port.",
+     "Run the same `sotto join` command again. If it still fails, run `sotto status` on the "
      "inviting host."},
     {"GUEST_WRONG_HOST", "The host at the token's address is not the host that issued the token.",
      "The address now belongs to another host, or the connection is being intercepted.",

@@ -33,7 +33,7 @@ constexpr CodeInfo kLockPages[] = {
      "support locks. Locks from the database have no voters, priorities or virtual IP addresses.",
      "Correct the request. If a member's version has no locks, upgrade it."},
     {"LOCK_LIMIT", "There are too many locks or lock requests.",
-     "A cluster holds at most 320 locks at a time, or 256 with voters older than 0.4.0. "
+     "A cluster holds at most 320 locks at a time. "
      "Applications and limited hosts together get 256. A node has at most 1024 open requests.",
      "Release locks that are not needed. `sotto lock ls` lists them. `sotto status` names the user "
      "that holds the most."},
@@ -80,7 +80,7 @@ constexpr CodeInfo kLockPages[] = {
      "until all nodes with the setting restart, or the database is down for five minutes. They "
      "then stop until that member leaves or gets the setting.",
      "Set locks.granted_by = \"database\" on each named member, even if it takes no locks, and "
-     "restart it. A member older than 0.8.0 needs an upgrade first."},
+     "restart it."},
     {"LOCK_VOTERS_EPHEMERAL", "Most lock voters are ephemeral members, or would be after a change.",
      "Such members vanish at a scale-in. All locks then stop until the voters are reset.",
      "Name permanent members with `sotto lock voters set`. To accept the risk, add "
@@ -99,12 +99,12 @@ constexpr CodeInfo kLockPages[] = {
      "address`."},
     {"VIP_NO_HOLDER", "No host reports that it holds a virtual IP address.",
      "Every candidate has a fault or is drained, the voters cannot grant the lock, or another "
-     "program holds the lock. A `sotto vip` older than 0.4.0 does not report.",
+     "program holds the lock.",
      "Repair a host that the finding names, and check `sotto lock ls`. To clear the finding for an "
      "address that you no longer use, start its `sotto vip` and stop it while sottod runs."},
     {"VIP_NO_STANDBY", "No other host can take over a virtual IP address.",
      "The other candidates are stopped, drained or down, or they name the wrong device, service or "
-     "lock. A `sotto vip` older than 0.4.0 does not report.",
+     "lock.",
      "Run `systemctl status 'sotto-vip@*'` on the other hosts. Do not drain the holder until one "
      "of them is a standby."},
 };

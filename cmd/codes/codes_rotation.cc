@@ -132,9 +132,9 @@ constexpr CodeInfo kRotationPages[] = {
      "Start the missing members, or check `sotto status` for network problems. Remove permanently "
      "lost members with `sotto forget NAME`. To rotate anyway, run `sotto keys rotate`."},
     {"STORE_NOT_SHARED", "The key was not rotated because a member would not receive the new key.",
-     "That member uses a different database and does not accept keys from peers. It runs release "
-     "0.1.0, uses a database server that this node does not, or is an application that manages its "
-     "own keys.",
+     "That member uses a different database and does not accept keys from peers. It uses a "
+     "database server that this node does not, or is an application that manages its own keys. A "
+     "scheduled rotation also waits for a member that lacks a required capability.",
      "Upgrade the member, rotate from a node that uses the database server, or skip the member "
      "with `sotto keys rotate --skip NAME`. To rotate manually, run `sotto keys generate --to "
      "FILE`, then `sotto keys import --prepared --from FILE` on every host, then `sotto keys "

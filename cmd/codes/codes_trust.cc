@@ -86,11 +86,11 @@ constexpr CodeInfo kTrustPages[] = {
      "No action is needed unless the address belongs to one of your nodes. If it does, issue that "
      "node a certificate with `sotto certs issue NAME`."},
     {"CERT_NOT_ACCEPTED", "A member does not accept this node's company certificate.",
-     "That member runs a release up to 0.7.0, or has another sync.tls.members or sync.tls.ca. Or "
+     "That member has another sync.tls.members or sync.tls.ca. Or "
      "its clock is slow, so a renewed certificate is not yet valid there. It may still list this "
      "node as alive, but misses its events, messages and state.",
-     "If this began with a renewal, synchronize the clocks. Otherwise, upgrade that member, and "
-     "set the same sync.tls.members there: docs/company-certificates.md."},
+     "If this began with a renewal, synchronize the clocks. Otherwise, set the same "
+     "sync.tls.members on that member: docs/company-certificates.md."},
     {"CERT_NOT_YET_VALID", "A certificate is not valid yet.",
      "A host's clock is behind, for example after a boot without a clock battery. The node keeps "
      "running and connects once the clock is correct.",

@@ -84,22 +84,18 @@ bool IsOverdue(const Certificate& certificate, const IssuerFacts& facts) {
 void AddOverdue(const IssuerFacts& facts, Presence presence, std::vector<HealthNote>* out) {
   if (presence == Presence::kNeverHadOne && !facts.was_renewed) return;
   std::vector<std::string> names;
-  bool has_earlier_release = false;
   for (const auto& [name, member] : facts.members) {
     const bool is_settled = std::min(member.in_state_s, facts.up_s) >= kFirstRenewalS;
     if (!member.is_live() || !is_settled || member.certificate == nullptr) continue;
     if (!IsOverdue(*member.certificate, facts)) continue;
     names.push_back(name);
-    has_earlier_release = has_earlier_release || member.is_earlier_release;
   }
   if (names.empty()) return;
   if (presence != Presence::kLive) {
     out->push_back(findings::kOverdueWithoutIssuer.NoteAbout(
         names, NameList(names), findings::RecoveryAdvice(facts.cluster)));
   } else {
-    const auto& finding =
-        has_earlier_release ? findings::kOverdueOnEarlierRelease : findings::kRenewalOverdue;
-    out->push_back(finding.NoteAbout(names, NameList(names)));
+    out->push_back(findings::kRenewalOverdue.NoteAbout(names, NameList(names)));
   }
 }
 
@@ -158,9 +154,6 @@ std::string ExplainPending(const IssuerFacts& facts, const IssuerEntry& issuer) 
     return absl::StrCat(name,
                         " is down. It gets the key when it reconnects. If a CA rotation locked it "
                         "out, it must rejoin with a token");
-  }
-  if (member->is_earlier_release) {
-    return absl::StrCat(name, " runs a release before 0.2.0. It gets the key after its upgrade");
   }
   const auto error = facts.transfer_errors.find(name);
   if (error != facts.transfer_errors.end()) return absl::StrCat(error->second, ". Retrying");

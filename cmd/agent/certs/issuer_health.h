@@ -24,7 +24,6 @@ struct MemberFacts {
   MemberState state = MemberState::kAlive;
   CertificateRef certificate;  // null: not known
   int64_t in_state_s = 0;      // for how long it has been in `state`
-  bool is_earlier_release = false;
 
   bool is_live() const { return IsLiving(state); }
 };

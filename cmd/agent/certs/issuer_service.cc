@@ -35,7 +35,7 @@ constexpr Duration kFindMembersTime = Duration::Seconds(3);
 
 bool CanReceiveKey(const IssuerFacts& facts, const IssuerEntry& receiver) {
   const MemberFacts* member = FindMember(facts, receiver);
-  return member != nullptr && member->is_live() && !member->is_earlier_release;
+  return member != nullptr && member->is_live();
 }
 
 }  // namespace
@@ -87,8 +87,7 @@ IssuerFacts IssuerService::Facts() const {
   for (const auto& [name, certificate] : certificates) {
     const auto member = std::ranges::lower_bound(view->members, name, {}, &MemberInfo::name);
     if (member == view->members.end() || member->name != name) continue;
-    facts.members[name] = {member->state, certificate, (now - member->since).millis() / 1'000,
-                           RunsEarlierRelease(*member)};
+    facts.members[name] = {member->state, certificate, (now - member->since).millis() / 1'000};
   }
   facts.cluster = context_.cluster;
   facts.was_renewed = keeper_.UsesRenewed();

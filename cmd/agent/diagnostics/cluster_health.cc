@@ -57,7 +57,7 @@ void AddMemberReports(const AgentStatus& status, std::vector<HealthNote>& notes)
 }
 
 void AddUnheldAddresses(const AgentStatus& status, std::vector<HealthNote>& notes) {
-  if (!AreVipReportsComplete(*status.cluster_state, *status.view)) return;
+  if (!status.cluster_state->ready()) return;
   for (const auto& [lock, vip] : SurveyVips(*status.cluster_state, {.with_dead = true})) {
     if (!vip.holder.empty()) continue;
     notes.push_back(findings::kVipNoHolder.WithSubject(lock).NoteAbout(vip.members, lock,

@@ -122,7 +122,7 @@ absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member
     return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kPingUnanswered,
                       absl::StrCat(name,
                                    " did not ping this node. It is not another live member, "
-                                   "is busy, or runs a release before 0.2.0"));
+                                   "or is busy"));
   }
   return PingResult{.udp = ParseTime(times[0]), .tcp = ParseTime(times[1])};
 }

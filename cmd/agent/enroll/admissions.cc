@@ -80,12 +80,6 @@ bool MayBeLockedOut(const AgentEnv& env) {
   });
 }
 
-bool HasEarlierRelease(const NodeView& view) {
-  return std::ranges::any_of(view.members, [](const MemberInfo& member) {
-    return member.state != MemberState::kForgotten && RunsEarlierRelease(member);
-  });
-}
-
 // The certificate, followed by the intermediate CAs above it.
 absl::StatusOr<std::string> ChainOf(const Certificate& certificate, const std::string& issuer_pem) {
   SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> above,
@@ -428,19 +422,6 @@ absl::Status Admissions::Supersede(const Issuer& issuer, const Applicant& applic
   if (SupersededUntilMs(env_.Trust()->record(), member.name) != applicant.superseded_ms) {
     return Refused(codes::kNameTaken,
                    absl::StrCat("another host has just joined as ", member.name));
-  }
-  // Release 0.1.1 ignores the entry, and would mistake the new host for the former one.
-  if (HasEarlierRelease(*env_.View())) {
-    const TrustStoreRef trust = env_.Trust();
-    if (trust->evictions().size() >= Evictions::kMax / 2 &&
-        trust->evictions().UntilMs(member.name) == 0) {
-      return Refused(codes::kEvictionsFull,
-                     absl::StrCat("reusing the name ", member.name,
-                                  " needs an eviction while a member runs a release before 0.2.0, "
-                                  "and the list of evicted hosts is half full. Upgrade or forget "
-                                  "those members, or choose another name"));
-    }
-    SOTTO_RETURN_IF_ERROR(RevokeReplaced(env_, issuer, member, until_ms));
   }
   SOTTO_ASSIGN_OR_RETURN(
       const std::string line,

@@ -125,7 +125,7 @@ inline constexpr FindingKind kCertNotAcceptedKind = {
 inline constexpr auto kCertNotAccepted =
     Case<1>(kCertNotAcceptedKind,
             "this node's company certificate is not accepted by $0, so its events, messages and "
-            "state do not arrive there. Upgrade all nodes to 0.8.0 or later, and use the same "
+            "state do not arrive there. Use the same "
             "sync.tls.members and sync.tls.ca on all nodes");
 
 inline constexpr FindingKind kTlsFilesUnusableKind = {
@@ -156,10 +156,6 @@ inline constexpr auto kOverdueWithoutIssuer = Case<2>(
 inline constexpr auto kRenewalOverdue = Case<1>(kRenewalOverdueKind,
                                                 "certificate renewal is overdue for $0. Check the "
                                                 "clock and `sotto status` there and on an issuer");
-inline constexpr auto kOverdueOnEarlierRelease =
-    Case<1>(kRenewalOverdueKind,
-            "certificate renewal is overdue for $0. Check the clock and `sotto status` there and "
-            "on an issuer. Upgrade members that run a release before 0.2.0");
 
 inline constexpr FindingKind kRenewalFamily = {
     .code = "RENEWAL_*", .layer = "certificate", .sentence = "certificate renewal fails on $0"};

@@ -7,8 +7,7 @@
 
 namespace sotto::findings {
 
-inline constexpr char kVipReportsMissing[] =
-    ". Some members have not reported; releases before 0.4.0 never do";
+inline constexpr char kVipReportsMissing[] = ". Some members have not reported yet";
 
 inline constexpr FindingKind kLockResetNeededKind = {.code = codes::kLockResetNeeded,
                                                      .layer = "locks",

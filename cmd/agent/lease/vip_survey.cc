@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/lease/vip_candidate.pb.h"
 #include "gossip/base/escape.h"
 #include "gossip/wire/lease_codec.h"
@@ -67,10 +66,6 @@ std::map<std::string, VipCandidates> SurveyVips(const ClusterState& state,
     add(document->member, *document->entries, published, /*is_dead=*/true);
   }
   return vips;
-}
-
-bool AreVipReportsComplete(const ClusterState& state, const NodeView& view) {
-  return state.ready() && std::ranges::none_of(view.members, MayCompeteUnreported);
 }
 
 }  // namespace sotto

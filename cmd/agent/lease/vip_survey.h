@@ -31,9 +31,6 @@ struct VipSurvey {
 // The candidates by lock.
 std::map<std::string, VipCandidates> SurveyVips(const ClusterState& state, const VipSurvey& survey);
 
-// False if a member may hold an address without this node knowing it.
-bool AreVipReportsComplete(const ClusterState& state, const NodeView& view);
-
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_AGENT_LEASE_VIP_SURVEY_H_

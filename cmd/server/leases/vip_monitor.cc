@@ -118,7 +118,7 @@ std::vector<api::VipStatus> VipMonitor::ListAll() {
   for (const api::VipStatus& vip : List()) services[vip.lock] = vip.service;
   const StateEntries records = OwnRecords();
   const ClusterStateRef state = node_.State();
-  const bool is_complete = AreVipReportsComplete(*state, *node_.View());
+  const bool is_complete = state->ready();
   std::vector<api::VipStatus> vips;
   for (const auto& [lock, candidates] :
        SurveyVips(*state, {.with_dead = true, .self = leases_.name(), .own_records = &records})) {
@@ -140,7 +140,7 @@ api::VipStatus VipMonitor::StatusOf(const api::VipReport& report,
   const ClusterStateRef state = node_.State();
   auto vips = SurveyVips(
       *state, {.lock = report.lock, .self = leases_.name(), .own_records = &own_records});
-  return ToVipStatus(report, vips[report.lock], AreVipReportsComplete(*state, *node_.View()));
+  return ToVipStatus(report, vips[report.lock], state->ready());
 }
 
 void VipMonitor::AddNotes(const std::vector<api::VipStatus>& vips,

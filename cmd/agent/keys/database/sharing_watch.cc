@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/hosts/member_support.h"
 #include "cmd/agent/hosts/name_cursor.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/event.h"
@@ -156,7 +156,7 @@ void SharingWatch::NoteBoots(const NodeView& view) {
       programs_.erase(member.name);
       to_ask_.erase(member.name);
     }
-    if (is_file() && IsLiving(member.state) && HasCapabilities(member)) {
+    if (is_file() && IsLiving(member.state) && HasRequiredCapabilities(member)) {
       presumed_takers_.push_back(member.name);
     }
   }

@@ -115,7 +115,7 @@ class SharingWatch {
   std::set<std::string> takers_ ABSL_GUARDED_BY(mutex_);  // that take keys from members
   // The members that have answered, with their boot number once a step has seen it.
   std::map<std::string, std::optional<uint32_t>> answered_ ABSL_GUARDED_BY(mutex_);
-  // Live members of this version count as takers until they answer.
+  // Live members of a supported release count as takers until they answer.
   std::vector<std::string> presumed_takers_ ABSL_GUARDED_BY(mutex_);
   // Members without a fresh row who are in neither.
   std::map<std::string, NextAsk> to_ask_ ABSL_GUARDED_BY(mutex_);

@@ -150,8 +150,7 @@ KeyMark KeyLedger::Verdict(KeyId id) const {
 
 KeyMark KeyLedger::VerdictIn(const NodeKeys& ring, KeyId id) const {
   const KeyMark verdict = std::max(labels_.Judge(id), marks_.Of(id));
-  const bool is_needed = id == ring.sealing || (unlabelled_.contains(id) && IsCurrent(ring, id));
-  return is_needed ? std::min(verdict, KeyMark::kLeaked) : verdict;
+  return id == ring.sealing ? std::min(verdict, KeyMark::kLeaked) : verdict;
 }
 
 // The keys of the ring and the lineage that have this verdict or a worse one.
@@ -220,7 +219,6 @@ void KeyLedger::Destroy(const std::set<KeyId>& ids) {
 
 void KeyLedger::DropDestroyed() {
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
-  std::erase_if(unlabelled_, [&](KeyId id) { return !IsCurrent(keys.ring, id); });
   std::set<KeyId> ids = KnownKeys(keys.ring, keys.lineage);
   ids.insert(table_keys_.begin(), table_keys_.end());
   if (labels_.keys.size() > KeyLabels::kKeysMax) labels_ = labels_.For(ids);
@@ -356,11 +354,6 @@ absl::Status KeyLedger::Take(std::string_view wrapped, std::string_view labels, 
     labels_.keys.erase(key.id());
     labels_.Merge(VerifyLabels(labels, {{key.id(), secret}}), now_ms);
     if (labels_.Judge(key.id()) != KeyMark::kDestroyed) return absl::OkStatus();
-    // An earlier release sends no labels. Its rotation could never finish if the key were rejected.
-    if (labels.empty()) {
-      unlabelled_.insert(key.id());
-      return absl::OkStatus();
-    }
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
                       absl::StrCat("a member offered the key ", ToString(key.id()),
                                    ", which may be older than the last `sotto keys rotate --now`"));

@@ -183,7 +183,6 @@ class KeyLedger {
   std::optional<Consent> consent_;
   std::optional<RowKey> row_key_;
   std::set<KeyId> table_keys_;
-  std::set<KeyId> unlabelled_;  // new keys from earlier releases, accepted until they are replaced
   KeyMarks marks_;
   std::map<KeyId, int64_t> active_since_;  // of keys in the ring
   std::optional<KeyId> first_active_;      // the active key at this start

@@ -169,32 +169,6 @@ TEST_F(GroupTest, AHostWithAnUnknownPreviousKeyCostsNoEviction) {
   EXPECT_EQ(node_->Trust()->evictions().size(), 0u);
 }
 
-TEST_F(GroupTest, ReuseBesideAnEarlierReleaseLeavesHalfOfTheEvictions) {
-  NodeOptions options = Options("gw-old");
-  options.join = {Address(*node_)};
-  std::unique_ptr<Node> earlier = Start(std::move(options));
-  ASSERT_TRUE(Becomes(*node_, "gw-old", MemberState::kAlive));
-  const InviteToken token = Invite({.group = "web"});
-  for (const char* name : {"web-1", "web-2"}) {
-    Host host = Launch(token, name);
-    Leave(&host, name);
-  }
-  SOTTO_ASSERT_OK(earlier->Leave(kWithin));
-  ASSERT_TRUE(Becomes(*node_, "gw-old", MemberState::kLeft));
-  earlier = nullptr;
-  SOTTO_ASSERT_OK(Ask(token, "web-1"));
-  EXPECT_EQ(node_->Trust()->evictions().size(), 1u);
-
-  const auto ca = *Credentials::FromPem(authority_.certificate_pem, authority_.key_pem);
-  std::string lines;
-  for (size_t i = 1; i < Evictions::kMax / 2; ++i) {
-    lines += *SignEviction(*ca, kCluster, absl::StrCat("gone-", i), 1);
-  }
-  SOTTO_ASSERT_OK(node_->MergeRecord(lines));
-  EXPECT_THAT(Ask(token, "web-2"), HasCode("EVICTIONS_FULL"));
-  EXPECT_EQ(node_->Trust()->evictions().size(), Evictions::kMax / 2);
-}
-
 TEST_F(GroupTest, WithoutGroupTokensLiveMembersAreReportedAsPermanent) {
   const Host host = Launch(Invite(), "web-1");
   EXPECT_EQ(EphemeralDelays(*node_), (std::map<std::string, int64_t>{{"gw-1", 0}, {"web-1", 0}}));

@@ -40,22 +40,6 @@ inline constexpr milliseconds kWithin = seconds(30);
 
 inline std::string NewKey() { return *CreatePrivateKey(SigningKeyKind::kP256); }
 
-// Shows the member gw-old without capabilities, as if it ran an earlier release.
-class MixedClusterEnv final : public NodeEnv {
- public:
-  using NodeEnv::NodeEnv;
-  std::shared_ptr<const NodeView> View() const override {
-    auto view = std::make_shared<NodeView>(*NodeEnv::View());
-    for (MemberInfo& member : view->members) {
-      if (member.name != "gw-old") continue;
-      auto claims = std::make_shared<AliveClaims>(*member.claims);
-      claims->capabilities = 0;
-      member.claims = std::move(claims);
-    }
-    return view;
-  }
-};
-
 // The parts of an agent that admit hosts.
 struct IssuerParts {
   IssuerParts(const Admissions::Options& options, const LogSink& log)
@@ -68,7 +52,7 @@ struct IssuerParts {
     server.Begin();
   }
 
-  MixedClusterEnv env;
+  NodeEnv env;
   TokenDesk tokens;
   Admissions admissions;
   JoinServer server;

@@ -184,7 +184,7 @@ TEST(KeyLedger, ALeakCoversAnOlderKeyThatArrivesLater) {
   SOTTO_ASSERT_OK(host.ledger->Save());
   host.Start({});
   EXPECT_THAT(PassOlderKey(host, 3, EncodeLabels({})), HasCode("KEY_RETURNS"));
-  SOTTO_EXPECT_OK(PassOlderKey(host, 4, ""));  // from version 0.2.0
+  EXPECT_THAT(PassOlderKey(host, 4, ""), HasCode("KEY_RETURNS"));
   EXPECT_EQ(host.agent->ring().keys.size(), 1U);
   EXPECT_EQ(host.Mark(6), KeyMark::kNone);
 }
