@@ -75,10 +75,6 @@ int WriteTls(SSL* ssl, const void* data, size_t size, size_t* count) {
   return size == 0 ? 1 : Counted(SSL_write(ssl, data, ClampedSize(size)), count);
 }
 
-bool IsKeyUsageError(uint64_t error) {
-  return error == ERR_PACK(ERR_LIB_SSL, SSL_R_KEY_USAGE_BIT_INCORRECT);
-}
-
 const char* GroupOf(SSL* ssl) { return SSL_get_curve_name(SSL_get_curve_id(ssl)); }
 
 #else
@@ -117,8 +113,6 @@ int ReadTls(SSL* ssl, void* data, size_t size, size_t* count) {
 int WriteTls(SSL* ssl, const void* data, size_t size, size_t* count) {
   return SSL_write_ex(ssl, data, size, count);
 }
-
-bool IsKeyUsageError(uint64_t) { return false; }
 
 const char* GroupOf(SSL* ssl) {
   const int id = static_cast<int>(SSL_get_negotiated_group(ssl));

@@ -44,8 +44,6 @@ bool IsInSecureHeap(const void* data);
 // Like OpenSSL's SSL_read_ex and SSL_write_ex. Any result but 1 is for SSL_get_error.
 int ReadTls(SSL* ssl, void* data, size_t size, size_t* count);
 int WriteTls(SSL* ssl, const void* data, size_t size, size_t* count);
-// Whether BoringSSL has ended a handshake because the peer's certificate may not sign.
-bool IsKeyUsageError(uint64_t error);
 // The negotiated key exchange. Null if there is none.
 const char* GroupOf(SSL* ssl);
 

@@ -128,23 +128,4 @@ TlsModeNames TlsModeNamesOf(SqlDialect dialect) {
   return {"sslmode", "disable", "require", "verify-full"};
 }
 
-std::string WithVerifyingTlsMode(std::string_view url) {
-  const size_t mark = url.find('?');
-  if (mark == std::string_view::npos) return std::string(url);
-  const TlsModeNames modes =
-      TlsModeNamesOf(url.starts_with("mysql:") ? SqlDialect::kMysql : SqlDialect::kPostgres);
-  const std::string query(url.substr(mark + 1));
-  std::vector<std::string> parameters = absl::StrSplit(query, '&');
-  for (std::string& parameter : parameters) {
-    const size_t equals = parameter.find('=');
-    const std::string name = parameter.substr(0, equals);
-    if (equals == std::string::npos || (name != modes.parameter && name != "tls")) continue;
-    const std::string value = PercentDecode(parameter.substr(equals + 1)).value_or("");
-    if (absl::EqualsIgnoreCase(value, std::string(modes.required))) {
-      parameter = absl::StrCat(name, "=", std::string(modes.verifying));
-    }
-  }
-  return absl::StrCat(std::string(url.substr(0, mark + 1)), absl::StrJoin(parameters, "&"));
-}
-
 }  // namespace sotto

@@ -35,10 +35,6 @@ struct TlsModeNames {
 };
 TlsModeNames TlsModeNamesOf(SqlDialect dialect);
 
-// Returns a valid `url` with sslmode=require or ssl-mode=REQUIRED replaced by the mode that
-// verifies the server. sotto treats both alike, but releases up to 0.7.0 accept only the second.
-std::string WithVerifyingTlsMode(std::string_view url);
-
 }  // namespace sotto
 
 #endif  // SOTTO_STORE_SQL_STORE_URL_PARAMETERS_H_

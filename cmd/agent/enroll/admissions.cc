@@ -367,7 +367,7 @@ absl::Status Admissions::Announce(const std::string& name, const Certificate& ce
 // A request that is refused here does not use up the token.
 absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::JoinRequest& request,
                                                                const std::string& session) {
-  if (request.version() != kEnrollVersion) {
+  if (request.version() != kEnrollVersion || !request.takes_withheld_key()) {
     return Refused(codes::kJoinVersion,
                    "the two hosts use different versions of the join protocol");
   }
@@ -495,12 +495,6 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
                                                       const std::string& session) {
   SOTTO_ASSIGN_OR_RETURN(const Applicant applicant, CheckRequest(request, session));
   SOTTO_ASSIGN_OR_RETURN(const ClusterGift gift, options_.gift());
-  if (!gift.withheld.empty() && !request.takes_withheld_key()) {
-    return CodedError(
-        absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
-        "the cluster's database was restored, and lacks the current key. Upgrade this host to "
-        "0.4.0 or later, or resolve STORE_EXPOSED on the issuer. The token is still valid");
-  }
   invite::JoinAnswer answer;
   answer.set_keeps_limits(true);
   answer.set_is_check(request.check_only());

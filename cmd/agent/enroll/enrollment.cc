@@ -172,7 +172,6 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer,
                                    "replaced, set AgentOptions::accept_new_ca"));
   }
   SOTTO_RETURN_IF_ERROR(same);
-  SOTTO_RETURN_IF_ERROR(CheckLimitsKept(trusting, offer));
   if (!offer.gift.store_url.empty() && StoreOptionsOf(config).password.empty()) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, codes::kStorePasswordMissing,

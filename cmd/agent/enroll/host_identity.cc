@@ -178,26 +178,13 @@ bool HasCommonCa(const AgentConfig& config, const Joined& offer) {
   return verdict.ok() || ErrorCode(verdict) == codes::kCertRevoked;
 }
 
-ClusterRecord VerifiedRecord(const std::string& ca_pem, const std::string& cluster,
-                             const std::string& lines) {
-  const auto trust = TrustStore::Create(ca_pem, "", cluster, 1, nullptr, lines);
-  return trust.ok() ? (*trust)->record() : ClusterRecord();
-}
-
 ClusterRecord OwnRecord(const AgentConfig& config) {
   std::string ca_pem = ReadPemSource(config.tls.ca).value_or("");
   PemPair pair{ReadPemSource(config.tls.cert).value_or(""), ""};
   UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).IgnoreError();
-  return VerifiedRecord(ca_pem, config.node.cluster, ReadEvicted(config.node.state_dir));
-}
-
-absl::Status LimitWouldBeLost(const std::string& message, const std::string& advice) {
-  const absl::Status status =
-      CodedError(absl::StatusCode::kFailedPrecondition, codes::kGroupRulesNotEnforced, message);
-  return WithLine(
-      WithLine(WithLine(status, "why", "Releases before 0.4.0 do not know limited groups."),
-               "state", "Nothing was changed on this host."),
-      "do", advice);
+  const auto trust = TrustStore::Create(ca_pem, "", config.node.cluster, 1, nullptr,
+                                        ReadEvicted(config.node.state_dir));
+  return trust.ok() ? (*trust)->record() : ClusterRecord();
 }
 
 absl::Status CheckWritable(const std::string& directory) {
@@ -299,31 +286,6 @@ std::optional<std::string> LimitedGroupOf(const AgentConfig& config) {
   const auto own = Certificate::FromPem(ReadPemSource(config.tls.cert).value_or(""));
   if (!own.ok()) return std::nullopt;
   return IsLimitedHost(OwnRecord(config), **own) ? MemberGroupOf(**own).name : "";
-}
-
-absl::Status CheckLimitsKept(const AgentConfig& config, const Joined& offer) {
-  if (offer.keeps_limits) return absl::OkStatus();
-  const ClusterRecord own = OwnRecord(config);
-  const ClusterRecord offered = VerifiedRecord(offer.authority_pem, offer.cluster, offer.evicted);
-  for (const GroupEntry& entry : GroupEntries(own)) {
-    if (entry.allow.empty() || FindGroupEntry(offered, entry.group)) continue;
-    if (HasCommonCa(config, offer)) break;  // the other members still have the rule
-    return LimitWouldBeLost(
-        "the issuer runs a release before 0.4.0, and its new CA has lost the rule of the limited "
-        "group " +
-            entry.group,
-        "Run `sotto ca rotate --compromised` on an unlimited host with 0.4.0 or later, and rejoin "
-        "the others there. Or upgrade the issuer, and set the rules again.");
-  }
-  const std::string group = LimitedGroupOf(config).value_or("");
-  if (group.empty() || offer.is_for_group) return absl::OkStatus();
-  const GroupEntry theirs = FindGroupEntry(offered, group).value_or(GroupEntry());
-  const GroupEntry ours = FindGroupEntry(own, group).value_or(GroupEntry());
-  if (theirs.allow.empty() && theirs.version > ours.version) return absl::OkStatus();  // lifted
-  return LimitWouldBeLost(
-      "the issuer runs a release before 0.4.0, and would take this host out of the limited group " +
-          group,
-      "Create the token on an issuer with 0.4.0 or later.");
 }
 
 absl::Status CheckInstallable(const AgentConfig& config, const Joined& offer) {

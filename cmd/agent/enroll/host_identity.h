@@ -67,10 +67,6 @@ absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bo
 // Null if the host has no readable certificate.
 std::optional<std::string> LimitedGroupOf(const AgentConfig& config);
 
-// FAILED_PRECONDITION GROUP_RULES_NOT_ENFORCED: `offer` is from an earlier release, which would
-// drop this host's limited group or has dropped the cluster's rules.
-absl::Status CheckLimitsKept(const AgentConfig& config, const Joined& offer);
-
 // Whether InstallIdentity can succeed, as far as that is known in advance. It creates missing
 // directories. FOLDER_UNWRITABLE, STATE_OTHER_NODE, JOIN_SETTINGS_DIFFER; codes of OpenDatabase.
 absl::Status CheckInstallable(const AgentConfig& config, const Joined& offer);

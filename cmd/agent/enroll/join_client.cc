@@ -16,6 +16,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
@@ -26,8 +27,8 @@ namespace {
 
 // The pause between two rounds doubles between these bounds, and is drawn from its upper half.
 constexpr std::chrono::milliseconds kPauseMin{200}, kPauseMax{3'000};
-// Rounds in which a host accepted the connection and gave no answer. Release 0.1.1 does that when
-// it is busy, and so does a member that is not an issuer.
+// Rounds in which a host accepted the connection and gave no answer. A member that is not an issuer
+// does that.
 constexpr int kUnansweredRoundsMax = 6;
 // How many times the caller's time limit a host waits for an issuer that says that it is busy.
 constexpr int kBusyFactor = 30;
@@ -39,6 +40,11 @@ absl::StatusOr<invite::JoinAnswer> Ask(int fd, const InviteToken& token, const s
   request.set_name(name);
   SOTTO_ASSIGN_OR_RETURN(invite::JoinAnswer answer,
                          internal::Exchange(fd, token, request, key_pem, options, deadline));
+  if (answer.code().empty() && !answer.keeps_limits()) {
+    return AdvisedError(absl::StatusCode::kPermissionDenied, codes::kJoinVersion,
+                        "the issuer runs an unsupported release. Upgrade it, and join again with a "
+                        "new token");
+  }
   if (answer.code().empty()) return answer;
   return CodedError(
       answer.is_temporary() ? absl::StatusCode::kUnavailable : absl::StatusCode::kPermissionDenied,
@@ -51,7 +57,6 @@ void Take(invite::JoinAnswer answer, Joined* joined) {
   joined->contacts.assign(answer.contacts().begin(), answer.contacts().end());
   joined->contact_names.assign(answer.contact_names().begin(), answer.contact_names().end());
   for (const auto& voter : answer.lock_voters()) joined->lock_voters[voter.name()] = voter.state();
-  joined->keeps_limits = answer.keeps_limits();
   joined->is_check = answer.is_check();
   joined->uses_kek = answer.uses_kek() || !answer.kek().empty();
   joined->knows_previous_key = answer.knows_previous_key();
@@ -112,7 +117,6 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
     const size_t left = addresses.size() - i;
     Joined joined;
     joined.found_at = addresses[i];
-    joined.is_for_group = token.is_for_group;
     std::string why;
     const int fd =
         internal::Dial(addresses[i], now + (end - now) / static_cast<int>(left), &joined.own, &why);

@@ -22,7 +22,7 @@ struct Joined {
   std::string authority_pem, revoked_pem;  // the trusted CAs, and the revocation list if any
   std::string evicted;                     // the cluster record (crypto/pki/cluster_record.h)
   std::vector<std::string> contacts;
-  std::vector<std::string> contact_names;  // in the same order; empty from release 0.1.1
+  std::vector<std::string> contact_names;  // in the same order
   bool is_check = false;            // the token was not used: no certificate, contacts or secrets
   bool uses_kek = false;            // the inviting host has a key-encryption key
   bool knows_previous_key = false;  // the cluster has certified JoinOptions::previous_key_pem
@@ -30,15 +30,13 @@ struct Joined {
   Endpoint found_at;  // the inviting host
   Endpoint own;       // the local address of that connection, without a port
   std::map<std::string, std::string> lock_voters = {};  // their states, if this host is one of them
-  bool keeps_limits = false;                            // the issuer runs 0.4.0 or later
-  bool is_for_group = false;                            // as in the token
 };
 
 // Overwrites the cluster key and the KEK.
 void WipeGift(Joined* joined);
 
 struct JoinOptions {
-  // Asks only whether joining would succeed. Release 0.1.1 ignores this and admits the host.
+  // Asks only whether joining would succeed.
   bool check_only = false;
   // The private key that this host has used so far. With it, a token for the host's name works
   // while the members still see the host as alive.

@@ -50,6 +50,7 @@ absl::StatusOr<invite::JoinAnswer> Request(World& world, Host& issuer, const Tok
   for (Host& former : world.hosts) former.may_be_replaced |= former.name == name;
   invite::JoinRequest request;
   request.set_version(kEnrollVersion);
+  request.set_takes_withheld_key(true);
   request.set_secret(std::string(token.value.secret.begin(), token.value.secret.end()));
   request.set_name(name);
   request.set_certificate_request(CertificateRequest(key));

@@ -580,6 +580,7 @@ TEST_F(AgentScenario, AnEvictionOfAnUnknownHostStopsItsAdmission) {
   Admissions admissions(agent.env, agent.tokens.get(), {kCluster, second_.directory, evict});
   invite::JoinRequest request;
   request.set_version(kEnrollVersion);
+  request.set_takes_withheld_key(true);
   request.set_secret(std::string(token.value.secret.begin(), token.value.secret.end()));
   request.set_name("web2");
   request.set_certificate_request(CertificateRequest(2));

@@ -224,26 +224,14 @@ TEST(StoreUrl, TakesWhatMattermostAndLibpqHave) {
 }
 
 TEST(StoreUrl, RequireMeansFullVerification) {
-  const struct {
-    const char* text;
-    const char* for_older_hosts;
-  } rows[] = {
-      {"postgres://me@db/app?sslmode=require", "postgres://me@db/app?sslmode=verify-full"},
-      {"postgresql://me@db/app?application_name=require&sslmode=R%65quire&sslrootcert=/a%20b",
-       "postgresql://me@db/app?application_name=require&sslmode=verify-full&sslrootcert=/a%20b"},
-      {"mysql://me@db/app?ssl-mode=REQUIRED", "mysql://me@db/app?ssl-mode=VERIFY_IDENTITY"},
-      {"mysql://me@localhost/app?tls=required", "mysql://me@localhost/app?tls=VERIFY_IDENTITY"},
-  };
-  for (const auto& row : rows) {
-    const auto url = ParseStoreUrl(row.text);
+  for (const char* text :
+       {"postgres://me@db/app?sslmode=require",
+        "postgresql://me@db/app?application_name=require&sslmode=R%65quire&sslrootcert=/a%20b",
+        "mysql://me@db/app?ssl-mode=REQUIRED", "mysql://me@localhost/app?tls=required"}) {
+    const auto url = ParseStoreUrl(text);
     SOTTO_ASSERT_OK(url);
-    EXPECT_TRUE(url->tls) << row.text;
-    EXPECT_NE(url->ca_file, "") << row.text;
-    EXPECT_EQ(WithVerifyingTlsMode(row.text), row.for_older_hosts);
-  }
-  for (const char* text : {"postgres://me@db/app", "postgres://me@localhost/app?sslmode=disable",
-                           "mysql://me@db/app?tls=true&parseTime"}) {
-    EXPECT_EQ(WithVerifyingTlsMode(text), text);
+    EXPECT_TRUE(url->tls) << text;
+    EXPECT_NE(url->ca_file, "") << text;
   }
 }
 

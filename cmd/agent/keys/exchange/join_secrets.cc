@@ -10,7 +10,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/schema.h"
-#include "store/sql/store_url_parameters.h"
 
 namespace sotto {
 namespace {
@@ -85,7 +84,7 @@ absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
     SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, keyring, keks, roster));
   if (keks != nullptr) gift.kek = EncodeBase64(keks->active()->secret().view());
   if (IsRemoteStore(config)) {
-    gift.store_url = WithVerifyingTlsMode(config.store.url);
+    gift.store_url = config.store.url;
     if (gift.withheld.empty()) return gift;
   }
   const NodeKeys ring = keyring.ring();

@@ -106,8 +106,7 @@ absl::Status CheckFormerNode(const HostPlace& place, const JoinHostFlags& flags,
                              const FirstConfig& first, const Joined& offer) {
   SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(WithAnswer(first, offer), place));
   SOTTO_RETURN_IF_ERROR(CheckInstallable(config, offer));
-  SOTTO_RETURN_IF_ERROR(CheckSameCluster(config, offer, flags.new_ca));
-  return CheckLimitsKept(config, offer);
+  return CheckSameCluster(config, offer, flags.new_ca);
 }
 
 absl::Status CheckWantedCluster(const std::string& wanted, const Joined& offer) {
@@ -199,11 +198,6 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
 absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost& host) {
   if (!host.place.socket.empty()) context.flags().target = "unix:" + host.place.socket;
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
-  if (host.is_rejoin && host.joined.contact_names.empty()) {
-    // An issuer of release 0.1.1 sends no names for the peers file. The daemon keeps trying.
-
-    client.Call(api::kPostJoin, {.contacts = host.joined.contacts, .timeout_s = 1}).IgnoreError();
-  }
   const auto end = std::chrono::steady_clock::now() + kMeetWithin;
   while (std::chrono::steady_clock::now() < end) {
     const auto status = client.Call(api::kGetStatus);

@@ -172,8 +172,7 @@ absl::StatusOr<Joined> Check(const ConfiguredHost& host, const InviteToken& toke
   if (status.ok()) status = MakeStateDirectory(host);
   if (status.ok()) status = CheckInstallable(host.config, *offer);
   if (status.ok()) return offer;
-  // An issuer of release 0.1.1 may have admitted the key, which the next attempt then needs.
-  const bool is_unused = offer.ok() ? offer->is_check : absl::IsPermissionDenied(offer.status());
+  const bool is_unused = offer.ok() || absl::IsPermissionDenied(offer.status());
   if (is_unused && key->is_new()) key->Remove();
   return status;
 }
@@ -228,8 +227,8 @@ bool IsMember(const ConfiguredHost& host) {
 
 // Hosts that are locked out together still see each other, so the issuer must be among the peers.
 bool IsWorkingMember(const ConfiguredHost& host, const InviteToken& token, const Joined& offer) {
-  return offer.is_check && host.daemon.has_peers && !NeedsRejoin(host) &&
-         KnowsIssuerAddress(host, token) && HasValidCertificate(host.config, &offer);
+  return host.daemon.has_peers && !NeedsRejoin(host) && KnowsIssuerAddress(host, token) &&
+         HasValidCertificate(host.config, &offer);
 }
 
 // Whether an earlier join with the same group token is still in effect, although the issuer does
@@ -382,15 +381,14 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
                      "keeps its private key and certificate. To replace them, add --rejoin.\n";
     return Repeat(context, host, request);
   }
-  absl::Status allowed = CheckLimitsKept(config, joined);
-  allowed.Update(CheckNoEmbedderRuns(config.node.state_dir, host.daemon));
+  absl::Status allowed = CheckNoEmbedderRuns(config.node.state_dir, host.daemon);
   if (allowed.ok()) {
     allowed = CheckVoteLoss(context, host, flags, joined, [&] {
       return AskWithKey(token, config.node.name, &key,
                         {.check_only = true, .previous_key_pem = previous_key});
     });
   }
-  if (!allowed.ok() && joined.is_check && key.is_new()) key.Remove();
+  if (!allowed.ok() && key.is_new()) key.Remove();
   if (may_keep_files && ErrorCode(allowed) == codes::kConfirmationNeeded) {
     return RepeatIfWorking(context, host, request, allowed);
   }

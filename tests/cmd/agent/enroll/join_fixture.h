@@ -160,6 +160,7 @@ class JoinTest : public NodeTest {
                                      const std::string& key, const std::string& session) {
     invite::JoinRequest request;
     request.set_version(1);
+    request.set_takes_withheld_key(true);
     request.set_secret(std::string(token.secret.begin(), token.secret.end()));
     request.set_name(name);
     request.set_certificate_request(*CreateCertificateRequest(key, session));

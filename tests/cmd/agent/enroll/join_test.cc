@@ -171,6 +171,24 @@ TEST_F(JoinTest, TheErrorListsEveryUnreachableAddress) {
   SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin));
 }
 
+TEST_F(JoinTest, AnIssuerOfAnUnsupportedReleaseIsRefused) {
+  const Listener listener;
+  InviteToken token = Invite();
+  token.host_key = *HostKeyOf(authority_);
+  token.addresses = {listener.endpoint()};
+  auto served = std::async(std::launch::async, [&] {
+    const auto channel = listener.Accept(authority_);
+    SOTTO_ASSERT_OK(channel);
+    SOTTO_EXPECT_OK((*channel)->Read());
+    invite::JoinAnswer answer;
+    answer.set_unix_s(UnixSeconds());
+    answer.set_is_check(true);
+    SOTTO_EXPECT_OK((*channel)->Write(answer.SerializeAsString()));
+  });
+  EXPECT_THAT(AskToJoin(token, "gw-2", NewKey(), kWithin), HasCode("JOIN_VERSION"));
+  served.get();
+}
+
 TEST_F(JoinTest, AWrongClockIsReported) {
   const Listener listener;
   const TestPki long_ago("unit", UnixSeconds() - 2'000 * 86'400);
@@ -182,6 +200,7 @@ TEST_F(JoinTest, AWrongClockIsReported) {
     SOTTO_ASSERT_OK(channel);
     SOTTO_EXPECT_OK((*channel)->Read());
     invite::JoinAnswer answer;
+    answer.set_keeps_limits(true);
     answer.set_unix_s(long_ago.now());
     answer.set_certificate(long_ago.Issue("gw-2").certificate_pem);
     SOTTO_EXPECT_OK((*channel)->Write(answer.SerializeAsString()));
@@ -285,6 +304,16 @@ TEST_F(JoinTest, EachRefusalHasACode) {
   invite::JoinRequest request = Request(token, "gw-2", NewKey(), (*channel)->session());
   request.set_version(2);
   EXPECT_EQ(Say(**channel, request).code(), "JOIN_VERSION");
+}
+
+TEST_F(JoinTest, AHostOfAnUnsupportedReleaseIsRefusedAndKeepsTheToken) {
+  const InviteToken token = Invite();
+  const auto channel = Connect(token);
+  SOTTO_ASSERT_OK(channel);
+  invite::JoinRequest request = Request(token, "gw-2", NewKey(), (*channel)->session());
+  request.clear_takes_withheld_key();
+  EXPECT_EQ(Say(**channel, request).code(), "JOIN_VERSION");
+  SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin));
 }
 
 TEST_F(JoinTest, AnIssuerThatInvitesItselfIsToldHowToRejoin) {
