@@ -19,8 +19,7 @@ using internal::DbError;
 
 // "sotto" in ASCII: PostgreSQL's advisory locks have numbers for names.
 constexpr int64_t kSchemaLock = 0x736f'7474'6f;
-// MySQL's lock names are server-wide, and have at most 64 characters. Releases up to 0.3.0 use
-// another name. That is safe, because their only step is idempotent and each statement is atomic.
+// MySQL's lock names are server-wide, and have at most 64 characters.
 constexpr char kMysqlSchemaLock[] = "LEFT(CONCAT('sotto.schema.', DATABASE()), 64)";
 
 constexpr char kBookkeeping[] =

@@ -1,7 +1,7 @@
 // Routes `_sotto/agent` queries, which daemons send to each other, to a handler by topic.
 //
 // The payload is "TOPIC\nBODY". An unknown topic gets an empty answer, and so does every such query
-// on an earlier release. Every member can read queries, and answers are signed but not secret.
+// to a bare Node. Every member can read queries, and answers are signed but not secret.
 // Threads: safe. Handlers run as callbacks of the node, or one at a time as its disk work.
 #ifndef SOTTO_CMD_AGENT_AGENT_QUERIES_H_
 #define SOTTO_CMD_AGENT_AGENT_QUERIES_H_

@@ -38,7 +38,7 @@ class ClusterAdmin {
 
   // What the change would cost. The commands below do not check that themselves.
   virtual std::vector<HealthNote> Cost(const PlannedChange&) { return {}; }
-  // Tells all members to forget a host. Returns false if one of them runs an earlier release.
+  // Tells all members to forget a host. Returns false if one of them may not have been told.
   virtual absl::StatusOr<bool> Forget(std::string_view name) = 0;
   // Evicts a host, revokes its tokens and forgets it. The codes of evictor.h.
   virtual absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order) = 0;

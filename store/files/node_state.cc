@@ -83,8 +83,8 @@ void MergeRemoved(const KeyGenerations& added, KeyGenerations* keys) {
 
 }  // namespace
 
-// Each version has one line more than the one before. The lowest that can say it is written, which
-// older releases read as well.
+// Each version has one line more than the one before. The lowest that can hold the data is
+// written, because Parse compares a file with this output.
 std::string NodeState::Format(const std::string& cluster, const std::string& name,
                               const Memory& memory) {
   const int version = !memory.removed_keys.empty() ? 3 : memory.key_generation > 0 ? 2 : 1;

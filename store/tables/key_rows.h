@@ -24,8 +24,8 @@
 
 namespace sotto {
 
-// That are not REMOVED: in a store that several hosts use, since rings of earlier releases hold no
-// more; and in one of a single host's own, into which others' keys come, too.
+// That are not REMOVED: in a store that several hosts use, since all of them enforce this
+// limit; and in one of a single host's own, into which others' keys come, too.
 inline constexpr size_t kStoredKeysMax = 4;
 inline constexpr size_t kOwnStoredKeysMax = 8;
 

@@ -1,6 +1,6 @@
 // Small named values that a cluster keeps in its database.
 //
-// A note is a row of ClusterKeyHistory with At = -2. Earlier releases ignore such rows, and an
+// A note is a row of ClusterKeyHistory with At = -2. The history skips such rows, and an
 // existing database needs no new table and no new grant. `sotto store copy` copies them.
 // Threads: as the transaction. Errors: as sql.h.
 #ifndef SOTTO_STORE_TABLES_NOTE_ROWS_H_

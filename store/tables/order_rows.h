@@ -1,6 +1,6 @@
 // The orders and labels (key_labels.h) in the database, beside the keys.
 //
-// They are rows of ClusterKeyHistory with At = -1. Earlier releases skip such rows, and an existing
+// They are rows of ClusterKeyHistory with At = -1. The history skips such rows, and an existing
 // database needs no new table and no new grant. The row with the Id "labels" holds the encoded
 // labels in base64. The row "own-row" marks a cluster that has its own Systems row. Each other row
 // holds one CA-signed line of the cluster record.

@@ -218,7 +218,7 @@ bool CaRotator::HaveRenewalsSpread(const CaHosts& hosts) {
       lagging_[name] = CaStep::kStoring;
       continue;
     }
-    if (!answer->second.empty()) views.insert(answer->second);  // 0.2.0 sends an empty answer
+    if (!answer->second.empty()) views.insert(answer->second);  // a bare Node sends none
   }
   if (!lagging_.empty() || views.size() > 1) return false;
   compare_until_ = env_.Now();

@@ -73,7 +73,7 @@ bool Explains(const HealthFinding& cause, const HealthFinding& effect) {
   if (cause.is_local && (link & kDistorting) != 0 &&
       (effect.is_local || cause.level == NoteLevel::kRed))
     return true;
-  // One candidate's report is enough, because dead hosts and older releases report nothing.
+  // One candidate's report is enough, because dead hosts report nothing.
   if ((link & FindingKind::kNoLocks) != 0 && effect.code == codes::kVipNoHolder) {
     return std::ranges::any_of(effect.members,
                                [&](const std::string& name) { return Concerns(cause, name); });

@@ -17,7 +17,7 @@ LogRecord ChangeRecord(const std::string& member, const std::string& action) {
 
 }  // namespace
 
-// A user event would start handlers, also on older members. They ignore this query.
+// This is a query, because a user event would start handlers.
 void ReportChange(AgentEnv& env, const std::string& action) {
   const char* const ellipsis = action.size() > kChangeBytesMax ? "..." : "";
   QueryParams query = AgentQuery(kChangeTopic, action.substr(0, kChangeBytesMax) + ellipsis);

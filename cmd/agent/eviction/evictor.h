@@ -44,7 +44,7 @@ class Evictor {
   absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order);
   // Removes a host from the member table, the roster and the database.
   absl::Status Forget(const std::string& name);
-  // The same, and tells the other members. Returns false if one of them runs an earlier release.
+  // The same, and tells the other members. Returns false if one may not have been told.
   // Wake KnownHosts afterwards.
   absl::StatusOr<bool> ForgetEverywhere(const std::string& name);
 

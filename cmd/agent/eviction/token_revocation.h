@@ -28,7 +28,7 @@ struct TokenRevocation {
   std::vector<std::string> revoked_on;        // issuers that have the revocation on disk
   std::map<std::string, std::string> failed;  // error code by issuer; they retry, and admit nobody
   std::vector<std::string> pending;           // no answer in time, or the eviction has not arrived
-  // Members of an earlier release. If one is an issuer, `sotto invite --end` must be run on it.
+  // Members that gave an empty answer, as a bare Node does.
   std::vector<std::string> unsupported;
   size_t tokens = 0;                  // revoked before their expiry, on all issuers
   std::vector<std::string> admitted;  // other hosts that joined with the evicted host's tokens

@@ -181,7 +181,6 @@ inline constexpr auto kRevocationsKept =
             "run `sotto reload` to drop those revocations")
         .WithCode(codes::kCrlMissing);
 
-// Private, because releases up to 0.8.0 show a member's unknown code as a warning.
 inline constexpr FindingKind kHttpsCertExpiresKind = {
     .code = codes::kHttpsCertExpires, .layer = "certificate", .scope = kPrivate, .level = kNote};
 inline constexpr auto kHttpsCertExpires =

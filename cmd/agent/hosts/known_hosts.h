@@ -73,7 +73,7 @@ class KnownHosts final : public Reconciler {
   std::string Report(const std::string& body) const;
   struct Announced {
     bool was_known = false;     // a member counted the host, or had already forgotten it
-    bool is_understood = true;  // false: it was not sent, or a member runs an earlier release
+    bool is_understood = true;  // false: it was not sent, or a member is a bare Node
   };
   // Tells the live members that an operator has forgotten a host that is down. It waits for them.
   Announced AnnounceForgotten(const std::string& name);

@@ -51,7 +51,7 @@ struct KeyHolderView {
   bool answered = false;              // the record is what it has just said, not the row
   std::optional<uint64_t> key_drops;  // frames it has dropped for a key reason since its start
   std::vector<std::string> keks;      // ids of the KEKs that it has loaded; if it answered
-  std::optional<bool> has_schedule = {};  // nothing: no answer, or a release before 0.6.0
+  std::optional<bool> has_schedule = {};  // nothing: it has not answered
 };
 
 struct KeyOverview {

@@ -40,7 +40,7 @@
 namespace sotto {
 namespace {
 
-// A name with two underscores would be an unknown setting, which stops earlier releases.
+// A name with two underscores would be read as a setting.
 constexpr char kRollbackVariable[] = "SOTTO_ACCEPT_ROLLBACK";
 
 KeyCachePlace KeyCachePlaceOf(const AgentConfig& config) {

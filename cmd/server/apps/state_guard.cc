@@ -33,7 +33,7 @@ struct DocumentLimit {
   }
 };
 
-// Older members accept no more than these totals, so the reserve cannot be added on top.
+// Members accept no more than these totals, so the reserve cannot be added on top.
 constexpr DocumentLimit kDocumentLimits[] = {
     {"service instances", kServicesMax, 4,
      [](const auto& entry) -> size_t {

@@ -409,7 +409,7 @@ TEST(Commands, ForgetSaysWhenTheOtherNodesWereNotTold) {
   daemon.Answer("POST /v1/forget", Envelope("forget", R"({"name":"gw-9"})"));
   const RunResult alone = RunSotto({"--target", dir.File("s"), "forget", "gw-9"});
   EXPECT_EQ(alone.exit, 0);
-  EXPECT_TRUE(Has(alone.out, "waits for gw-9. Nodes that run 0.2.0 or earlier were")) << alone.out;
+  EXPECT_TRUE(Has(alone.out, "waits for gw-9. Not every member confirmed it")) << alone.out;
   EXPECT_FALSE(Has(alone.out, "removed from the member list")) << alone.out;
   const RunResult both = RunSotto({"--target", dir.File("s"), "--yes", "forget", "gw-9", "gw-4"});
   EXPECT_TRUE(both.out.starts_with("gw-4 was removed from the member list")) << both.out;

@@ -79,7 +79,7 @@ size_t CountListedCas(const stored_identity::Row& row, const std::set<uint64_t>&
       cas, [&](uint64_t ca) { return std::count(row.cas().begin(), row.cas().end(), ca) > 0; }));
 }
 
-// An earlier release replaces a compromised CA without adding the new one to the row.
+// A stored row can lack the CA that replaced a compromised one. Older releases did not add it.
 bool MayMissNewCa(const stored_identity::Row& row, const KeyRows& rows) {
   return row.cas().empty() || std::ranges::any_of(rows.keys, [&](const KeyRow& key) {
            return key.origin() == KeyOrigin::kCaReset && key.generation > row.generation();

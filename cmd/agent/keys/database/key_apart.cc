@@ -33,7 +33,7 @@ KeyApart::KeyApart(const std::string& folder) : directory_(folder) {
   for (const std::string& line : lines) {
     if (names_.size() < kNamesMax && IsValidMemberName(line)) names_.insert(line);
   }
-  // Up to 0.2.0, the file had no checksum. Those releases skip the header and the checksum line.
+  // Up to 0.2.0, the file had no checksum.
   if (text == "sotto-apart 1\n" + FormatNames(names_)) damage_ = absl::OkStatus();
 }
 

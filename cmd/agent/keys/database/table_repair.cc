@@ -27,7 +27,7 @@ constexpr int64_t kDataLoadMaxMs = 86'400'000;
 constexpr int64_t kRepairSkewMaxMs = 3'600'000;
 // A false row must not use up the generations.
 constexpr uint64_t kLostGenerationsMax = 10'000;
-// Marks the row of a refused start that passed the owner check. Earlier releases write NULL there.
+// Marks the row of a refused start that passed the owner check. Older rows have NULL there.
 constexpr uint64_t kHeldAfterOwnerCheck = 1;
 
 bool IsFromOwnHost(const KeyMember& row, const Roster& roster) {

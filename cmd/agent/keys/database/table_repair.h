@@ -33,7 +33,7 @@ namespace sotto {
 // missed the lost keys, and would otherwise never notice.
 void RecordRefusedStart(const LocalKeyring& keyring, KeyTable& table);
 // The highest generation above the active one that such a row names; 0 if there is none.
-// An earlier release also writes into the database of another cluster, so its row counts only if
+// A row that was stored without the owner check may be from another cluster, so it counts only if
 // the roster knows the host.
 uint64_t LostGeneration(const KeyRows& rows, const Roster& roster);
 

@@ -193,8 +193,8 @@ void KeyGossip::OnRecord(const ClusterRecord& record) {
 }
 
 std::string KeyGossip::HistoryFor(uint64_t digest) {
-  return parts_.ledger.Export(digest, parts_.env.UnixMs()) +
-         parts_.access.Export() + parts_.provenance.Export();
+  return parts_.ledger.Export(digest, parts_.env.UnixMs()) + parts_.access.Export() +
+         parts_.provenance.Export();
 }
 
 void KeyGossip::MergeUnlimitedHistory(std::string_view history) {
@@ -230,7 +230,7 @@ bool KeyGossip::IsDone(const KeyQuery& query) const {
   return query.leak_digest == 0 || query.leak_digest == claim.leak_digest;
 }
 
-// The key may have come through a member of an earlier release, which drops the label.
+// A node can hold a key without the label that makes it fresh.
 bool KeyGossip::LacksLabel(const KeyQuery& query) const {
   const std::optional<KeyId> id = query.hold ? query.hold : query.use;
   return query.is_fresh && id && parts_.keyring.ring().Find(*id) != nullptr &&

@@ -3,7 +3,7 @@
 //   GENERATION [FP] [-FP]... [hold=FP | use=FP] [settled=FP] [leaks=DIGEST] [waits=NAME,...]
 //   [orders=DIGEST] [fresh] [retire=FP:MS] [row=shared | row=own]
 //
-// Earlier releases read the first three forms and skip the others. Threads: as plain functions.
+// A reader skips the words that it does not know. Threads: as plain functions.
 #ifndef SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_QUERY_H_
 #define SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_QUERY_H_
 
@@ -34,7 +34,7 @@ struct KeyQuery {
   std::optional<KeyId> use;      // every live member holds this key: activate it, then answer
   std::optional<KeyId> settled;  // every live member encrypts with this key
   uint64_t leak_digest = 0;      // KeyMarks::LeakDigest: fetch the marks if yours differ; 0: no
-  std::vector<KeyId> removed;    // by an operator; for earlier releases, and for abandoned keys
+  std::vector<KeyId> removed;    // by an operator, or abandoned before their activation
   std::vector<std::string> waits_for;  // the members that hold up the change
   uint64_t orders_digest = 0;  // KeyLabels::LeakDigest: fetch the orders if yours differ; 0: no
   bool is_fresh = false;  // the key in `hold` or `use` has a label that covers all orders: fetch it

@@ -16,7 +16,7 @@ namespace {
 // How long questions repeat an activation or a removal.
 constexpr int64_t kRepeatActivationMs = 30'000;
 constexpr int64_t kRepeatRemovalMs = 15'000;
-constexpr size_t kRemovedMax = 16;  // as many as earlier releases take at once
+constexpr size_t kRemovedMax = 16;  // as many as a member accepts at once
 
 int64_t ExtraAskMs(const NodeView& view) { return ExtraQueryTime(CountLive(view)).millis(); }
 

@@ -27,7 +27,7 @@ constexpr int64_t kAckEveryMs = 60'000;
 constexpr std::string_view kClaimVersion = "keys1";
 constexpr std::string_view kTakesKeys = "takes";
 constexpr std::string_view kExposed = "exposed";
-constexpr std::string_view kOrdersWord = "orders=";  // no member name, so version 0.2.0 skips it
+constexpr std::string_view kOrdersWord = "orders=";  // no member name contains "="
 // Rows in use beyond this are somebody's, and would cost every node the opening of each.
 constexpr size_t kLiveRowsMax = 4 * kStoredKeysMax;
 // Looks in a row that do not find what a member has handed over.
@@ -158,7 +158,7 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
   if (claim.orders_digest != 0) {
     absl::StrAppend(&text, " ", std::string(kOrdersWord), claim.orders_digest);
   }
-  // Older releases read every word without "=" as a host.
+  // A decoder reads every word without "=" as a host.
   if (claim.has_schedule) text += *claim.has_schedule ? " schedule=on" : " schedule=off";
   if (claim.is_row_shared) text += *claim.is_row_shared ? " row=shared" : " row=own";
   const auto add_if_room = [&text](const std::string& word) {

@@ -74,14 +74,14 @@ struct KeyClaim {
   std::vector<KekId> keks;         // that it has loaded
   uint64_t key_drops = 0;          // frames that it dropped for a key reason
   bool takes_keys = false;         // from members, into a store of its own
-  // From version 0.2.0 on (key_ledger.h):
+  // From the ledger (key_ledger.h):
   uint64_t leak_digest = 0;  // KeyMarks::LeakDigest of the marks on its disk; 0: it does not say
   uint64_t stale_keys = 0;   // leaked or destroyed keys that it still accepts
   bool is_exposed = false;   // the key that it encrypts with is not fresh
   std::vector<std::string> down;  // known hosts that are not live; as many as fit
-  // From version 0.3.0 on: KeyLabels::LeakDigest of the orders on its disk; 0: it does not say.
+  // KeyLabels::LeakDigest of the orders on its disk; 0: it does not say.
   uint64_t orders_digest = 0;
-  // From version 0.6.0 on:
+
   std::optional<bool> has_schedule = {};   // its rotation.interval is not 0
   std::optional<bool> is_row_shared = {};  // another program uses its Systems table
   std::string shared_row_host = {};        // another host that has reported such a row to it

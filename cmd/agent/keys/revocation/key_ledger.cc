@@ -121,7 +121,7 @@ absl::Status KeyLedger::AddLeak(std::set<std::string> lock_out, int64_t now_ms) 
   std::erase_if(lock_out, [](const std::string& name) { return !IsValidMemberName(name); });
   const std::lock_guard lock(mutex_);
   consent_ = {labels_.AddLeak(now_ms, random), std::move(lock_out)};
-  // Version 0.2.0 understands only marks.
+  // Members confirm the destruction with a digest of their marks.
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
   for (const KeyId id : KnownKeys(keys.ring, keys.lineage))
     Raise({id, KeyMark::kLeaked}, keys.ring);
@@ -233,7 +233,7 @@ bool KeyLedger::Raise(KeyMarks::Entry entry, const NodeKeys& ring) {
   return marks_.Raise(entry);
 }
 
-// Version 0.2.0 reports a leak without an order. If it marks the key in use, all older keys have
+// A mark can arrive without an order. If the key in use is marked as leaked, all older keys have
 // leaked too, including those that only this node knows.
 bool KeyLedger::CloseMarks() {
   // With a ring older than the lineage, the replacement would look like a removed key.
@@ -567,7 +567,7 @@ void KeyLedger::ParseStored(const std::string& line) {
 
 std::string KeyLedger::Format() const {
   std::string text = LabelsLine(labels_);
-  // After a downgrade, this line makes version 0.2.0 replace the key once if there is an eviction.
+  // This line keeps the file from being empty, which had_history() depends on.
   if (has_seen_record_ || had_history_) text += "orders 0 0\n";
   if (consent_ && labels_.OpenLeaks().contains(consent_->leak)) {
     absl::StrAppend(&text, "lock-out ", consent_->leak.serial, " ", consent_->leak.random, " ",

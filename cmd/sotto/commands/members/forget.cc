@@ -27,7 +27,7 @@ Complaint FailureOf(const absl::Status& status, const std::string& name,
   return complaint;
 }
 
-// Up to 0.2.0, a node passes on and accepts the command only for a host in its member table.
+// `local_only`: hosts outside the member list. A member did not confirm that it forgot them.
 std::string ForgetOutcome(const std::vector<std::string>& listed,
                           const std::vector<std::string>& local_only) {
   std::string text;
@@ -40,8 +40,9 @@ std::string ForgetOutcome(const std::vector<std::string>& listed,
   }
   if (local_only.empty()) return text;
   return text + (text.empty() ? "" : " ") + "This node no longer waits for " +
-         JoinWords(local_only) + ". Nodes that run 0.2.0 or earlier were not told. " +
-         "Run the same command on each of them.";
+         JoinWords(local_only) + ". Not every member confirmed it. " +
+         "A program that embeds a bare Node never does, and needs no action. " +
+         "Run the same command on any other node that still waits.";
 }
 
 // One unknown name does not stop the others. Only the first thing that is printed becomes the JSON

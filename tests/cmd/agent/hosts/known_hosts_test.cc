@@ -62,7 +62,7 @@ class FakeNode : public AgentEnv {
     ++queries;
     Answers answers;
     for (FakeNode* peer : peers) {
-      answers[peer->name] = peer->is_earlier_release ? "" : peer->hosts->Answer(name, body);
+      answers[peer->name] = peer->is_bare_node ? "" : peer->hosts->Answer(name, body);
     }
     return answers;
   }
@@ -141,7 +141,7 @@ class FakeNode : public AgentEnv {
   std::map<std::string, MemberInfo> table;
   std::map<std::string, int64_t> delays_s;
   std::vector<FakeNode*> peers;
-  bool is_earlier_release = false;
+  bool is_bare_node = false;
   bool drops_events = false;  // as a node that stops before its callbacks run
   int queries = 0;
   std::vector<std::string> forgotten, missing, checked;
@@ -443,8 +443,8 @@ TEST_F(KnownHostsTest, AHostThatTheOthersDroppedLongAgoIsNotDead) {
   EXPECT_THAT(a_.Dead(), IsEmpty());
 }
 
-TEST_F(KnownHostsTest, AnEarlierReleaseConfirmsNoDeath) {
-  b_.is_earlier_release = true;
+TEST_F(KnownHostsTest, ABareNodeConfirmsNoDeath) {
+  b_.is_bare_node = true;
   RestartA();
   a_.RunFor(20);
   EXPECT_THAT(a_.Dead(), IsEmpty());
