@@ -11,10 +11,10 @@
 #include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/exchange/key_gossip.h"
+#include "cmd/agent/keys/exchange/key_removals.h"
 #include "cmd/agent/keys/exchange/key_survey.h"
 #include "cmd/agent/keys/key_hosts.h"
 #include "cmd/agent/keys/key_options.h"
-#include "cmd/agent/keys/legacy/key_removals.h"
 #include "cmd/agent/keys/revocation/leak_cleanup.h"
 #include "cmd/agent/keys/rotation/rotation_driver.h"
 

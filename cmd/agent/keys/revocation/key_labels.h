@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/agent/keys/legacy/key_marks.h"
+#include "cmd/agent/keys/revocation/key_marks.h"
 #include "crypto/kek/kek.h"
 #include "crypto/keyring.h"
 

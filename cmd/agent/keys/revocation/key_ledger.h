@@ -20,8 +20,8 @@
 
 #include "absl/status/status.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
-#include "cmd/agent/keys/legacy/key_marks.h"
 #include "cmd/agent/keys/revocation/key_labels.h"
+#include "cmd/agent/keys/revocation/key_marks.h"
 #include "crypto/pki/cluster_record.h"
 #include "store/files/node_state.h"
 

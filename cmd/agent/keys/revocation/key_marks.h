@@ -1,10 +1,10 @@
-// Orders that name single keys by fingerprint: `sotto keys remove`, and the marks that version
-// 0.2.0 exchanges in place of labels (key_labels.h). A mark can condemn a key but never clear one.
+// Orders that name single keys by fingerprint: `sotto keys remove`, and the keys of a leak, whose
+// digest confirms their destruction. A mark can condemn a key but never clear one.
 //
 // Any member may raise a mark, and no mark ever falls. Marks therefore merge in any order.
 // Threads: a plain value.
-#ifndef SOTTO_CMD_AGENT_KEYS_LEGACY_KEY_MARKS_H_
-#define SOTTO_CMD_AGENT_KEYS_LEGACY_KEY_MARKS_H_
+#ifndef SOTTO_CMD_AGENT_KEYS_REVOCATION_KEY_MARKS_H_
+#define SOTTO_CMD_AGENT_KEYS_REVOCATION_KEY_MARKS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -56,4 +56,4 @@ class KeyMarks {
 
 }  // namespace sotto
 
-#endif  // SOTTO_CMD_AGENT_KEYS_LEGACY_KEY_MARKS_H_
+#endif  // SOTTO_CMD_AGENT_KEYS_REVOCATION_KEY_MARKS_H_

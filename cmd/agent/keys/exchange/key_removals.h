@@ -1,10 +1,10 @@
 // Acts on the "-FINGERPRINT" words of `_sotto/keys` queries, where hosts have a store each.
 //
-// Release 0.1.1 reports every `sotto keys remove` this way. This version also uses it to abandon
-// a key that was only prepared. The word counts for a minute and is not stored.
+// A member sends the word for a key that it has removed, or for a prepared key that it has
+// abandoned. The word counts for a minute and is not stored.
 // Threads: the On methods from any thread, without blocking; Apply from the reconciler.
-#ifndef SOTTO_CMD_AGENT_KEYS_LEGACY_KEY_REMOVALS_H_
-#define SOTTO_CMD_AGENT_KEYS_LEGACY_KEY_REMOVALS_H_
+#ifndef SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_REMOVALS_H_
+#define SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_REMOVALS_H_
 
 #include <cstdint>
 #include <map>
@@ -65,4 +65,4 @@ class KeyRemovals {
 
 }  // namespace sotto
 
-#endif  // SOTTO_CMD_AGENT_KEYS_LEGACY_KEY_REMOVALS_H_
+#endif  // SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_REMOVALS_H_

@@ -1,4 +1,4 @@
-#include "cmd/agent/keys/legacy/key_marks.h"
+#include "cmd/agent/keys/revocation/key_marks.h"
 
 #include <algorithm>
 #include <utility>

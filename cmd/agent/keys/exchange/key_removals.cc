@@ -1,4 +1,4 @@
-#include "cmd/agent/keys/legacy/key_removals.h"
+#include "cmd/agent/keys/exchange/key_removals.h"
 
 #include <algorithm>
 #include <utility>
