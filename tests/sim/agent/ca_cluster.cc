@@ -130,8 +130,9 @@ void CaCluster::RotateCa(const Host& host, bool is_compromised) {
       [this, is_compromised](SimNode& node) -> absl::Status {
         const std::string former = CaFingerprint(*NewestCa(*node.Trust()));
         SOTTO_ASSIGN_OR_RETURN(const CaRecovery next, node.agent().ca->Prepare(is_compromised));
-        const size_t key = next.text.rfind("-----BEGIN");
-        recovery_files_[next.fingerprint] = {next.text.substr(0, key), next.text.substr(key)};
+        const std::string text(next.text.view().begin(), next.text.view().end());
+        const size_t key = text.rfind("-----BEGIN");
+        recovery_files_[next.fingerprint] = {text.substr(0, key), text.substr(key)};
         absl::Status status = node.agent().ca->Rotate({next.fingerprint, {}});
         refused_cas_.insert(next.fingerprint);
         if (!status.ok()) return status;
