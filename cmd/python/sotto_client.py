@@ -32,8 +32,7 @@ PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
            "STATE_NOT_READY")  # transient errors while sottod restarts
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "LOCK_LIMIT", "LOCK_NOT_ELIGIBLE", "API_BUSY",
               "DAEMON_TIMEOUT", "DAEMON_GONE")
-# The request had no effect. A stopping sottod 0.3.0 answers NODE_NOT_READY.
-_RESTARTING = ("DAEMON_UNREACHABLE", "API_BUSY", "NODE_NOT_READY")
+_RESTARTING = ("DAEMON_UNREACHABLE", "API_BUSY")  # the request had no effect
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
 _TOPIC_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}")
@@ -80,7 +79,7 @@ class Instance(TypedDict):
     status: str            # passing, failing, draining
     reason: str | None     # why it is failing
     served: bool           # it passes, and its member is alive or suspect
-    tags: list[str]        # free text; sottod 0.2.0 omits it
+    tags: list[str]        # free text
 
 
 class StateChange(NamedTuple):
@@ -197,7 +196,7 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
             while not self.is_complete:
                 self.receive()
             self.close()
-            return json.loads(self.body[:self._size])  # a stopping 0.4.0 adds a second response
+            return json.loads(self.body[:self._size])
 
     def read_events(self) -> Iterator[tuple[str, int, Any]]:
         """Yields the type, id and data of server-sent events. Their end raises DAEMON_GONE."""
@@ -467,7 +466,7 @@ class Subscription(Iterator[TopicItem], contextlib.AbstractContextManager["Subsc
     def _patience_for(self, error: SottoError) -> float:
         if error.code == "API_BUSY" and b"\nsotto-limit:" not in self._connection.head:
             return max(SILENCE_S, self._patience if self._has_streamed else 0)
-        return self._patience if self._has_streamed and error.code in PASSING + _RESTARTING else 0
+        return self._patience if self._has_streamed and error.code in PASSING else 0
 
     def _receive(self, connection: _Connection, now: float) -> bool:
         """Connects if that is due, and reads without blocking. Returns whether input arrived."""
@@ -838,7 +837,7 @@ def _names(names: str | Iterable[str]) -> list[str]:
 
 
 def _target(path: str, **query: str | int | None) -> str:
-    """Omits parameters that are None. An older sottod refuses an unknown one even if empty."""
+    """Omits parameters that are None."""
     given = {name: value for name, value in query.items() if value is not None}
     return f"{path}?{urlencode(given, quote_via=quote)}".rstrip("?")
 

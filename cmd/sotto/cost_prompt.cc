@@ -27,7 +27,7 @@ bool CostPrompt::Preview(ApiClient client, api::CostRequest change) {
   client.set_timeout_s(std::min(context_.TimeoutOr(kPreviewTimeoutS), kPreviewTimeoutS));
   const auto response = client.Call(api::kGetCost, change);
   if (!response.ok()) {
-    // An older daemon has no preview. The request itself reports any other error.
+    // The request itself reports any other error.
     const std::string code = ErrorCode(response.status());
     if (code != codes::kDaemonTimeout && code != codes::kApiBusy) return false;
     context_.err() << "warning: the effects of this change were not checked, because sottod did "

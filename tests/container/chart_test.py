@@ -75,10 +75,8 @@ class Chart(unittest.TestCase):
             "SOTTO_ROTATION__FRAMES_MAX": str(2**62), "SOTTO_HTTP__HOSTS": "a,b",
             "SOTTO_STORE__CREATE": "false", "SOTTO_HTTP__BIND": "0.0.0.0:7951"})
 
-    def test_probes_reach_an_image_of_either_release(self) -> None:
-        for tag, bind in (("", "[::]:7951"), ("0.2.0", "0.0.0.0:7951")):
-            found = variables(render(image={"tag": tag})["StatefulSet"])
-            self.assertEqual(found["SOTTO_HTTP__BIND"], bind)
+    def test_probes_reach_both_address_families(self) -> None:
+        self.assertEqual(variables(render()["StatefulSet"])["SOTTO_HTTP__BIND"], "[::]:7951")
 
     def test_probes_use_https_with_a_certificate(self) -> None:
         for settings, scheme in (({}, None), ({"http": {"tls": {"cert": "/tls.crt"}}}, "HTTPS")):

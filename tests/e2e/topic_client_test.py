@@ -220,8 +220,7 @@ class ScriptedDaemon(unittest.TestCase):
         publisher = Client(self.path).publisher()
         for name in "abcd":
             publisher.publish(name, topic=name)
-        self.answer(b"a", response(503, "API_BUSY") * 2)  # 0.4.0 stops
-        self.answer(b"a", response(409, "NODE_NOT_READY"))  # 0.3.0 stops
+        self.answer(b"a", response(503, "API_BUSY"))
         self.answer(b"a", response(200) + response(503, "API_BUSY"))
         self.answer(b"b", b"")
         self.answer(b"c", response(403, "API_FORBIDDEN"))

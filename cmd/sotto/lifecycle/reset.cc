@@ -15,7 +15,6 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/lease/lease_service.h"
 #include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -89,13 +88,8 @@ std::optional<bool> IsLastIssuer(const Host& host) {
   if (others->data.empty()) return true;
   const auto cost =
       client.Call(api::kGetCost, api::CostRequest{.leave = true, .skip_voters = true});
-  if (cost.ok())
-    return std::ranges::count(cost->data, std::string(codes::kNoIssuer), &api::Warning::code) > 0;
-  if (ErrorCode(cost.status()) != codes::kApiUnknownCall) return std::nullopt;
-  // Releases up to 0.4.0 cannot work out the cost.
-  return std::ranges::none_of(others->data, [](const api::MemberCertificate& row) {
-    return row.state == "alive" && row.ca_key == "yes";
-  });
+  if (!cost.ok()) return std::nullopt;
+  return std::ranges::count(cost->data, std::string(codes::kNoIssuer), &api::Warning::code) > 0;
 }
 
 // Empty unless this host has the CA key and no other live member is known to have it.
@@ -118,12 +112,8 @@ bool EndsWithDaemon(const Host& host) { return host.daemon.pid == 1; }
 api::Left AnnounceDeparture(const Host& host) {
   if (host.daemon.pid != 0) {
     const ApiClient client(host.config.admin.socket, 4 * kLeaveWithinS);
-    auto left =
+    const auto left =
         client.Call(api::kPostLeave, {.timeout_s = kLeaveWithinS, .reset = !EndsWithDaemon(host)});
-    // Releases up to 0.4.0 reject the field.
-    if (api::IsUnknownOption(left.status())) {
-      left = client.Call(api::kPostLeave, {.timeout_s = kLeaveWithinS});
-    }
     if (left.ok()) return left->data;
   }
   const StateDirectory state(host.config.node.state_dir);

@@ -1,7 +1,7 @@
 // Keeps the commands that remove a host from destroying the lock voters' majority without consent.
 //
 // It applies the agent's rule (cmd/agent/cost/voter_cost.h) to the voters' states, so it also works
-// with an older daemon and for a host that must rejoin.
+// for a host that must rejoin.
 //
 // Threads: one; calls block. Errors: CONFIRMATION_NEEDED, NOT_CONFIRMED.
 #ifndef SOTTO_CMD_SOTTO_LOCK_VOTER_GUARD_H_

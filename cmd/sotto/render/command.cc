@@ -121,16 +121,15 @@ absl::StatusOr<std::vector<api::Member>> MembersFor(Context& context,
   return std::move(answer.data);
 }
 
-// Release 0.2.0 omits the field, and the template would then select nothing.
+// Without the field, the template would select nothing, and the file would lose all its servers.
 absl::Status CheckHasTags(const ServiceTemplate& source, const boost::json::value& response) {
   boost::system::error_code ignored;
   if (!source.needs().tags || response.find_pointer("/data/0", ignored) == nullptr ||
       response.find_pointer("/data/0/tags", ignored) != nullptr) {
     return absl::OkStatus();
   }
-  return CodedError(
-      absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-      "the template uses tags, but the running sottod is too old: tags need 0.3.0 or later");
+  return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
+                    "the template uses tags, but the running sottod is too old to report them");
 }
 
 absl::StatusOr<std::string> RenderNow(Context& context, const ServiceTemplate& source,
@@ -317,7 +316,7 @@ class RenderLoop {
     SendReport(kRenderReportSeconds);
   }
 
-  // An older sottod and the read-only socket refuse the report, which does not affect the file.
+  // The read-only socket refuses the report, which does not affect the file.
   void SendReport(std::optional<double> ttl_s) {
     if (is_report_refused_) return;
     const absl::Status status =
@@ -326,7 +325,7 @@ class RenderLoop {
     if (code == codes::kApiTooLarge) {
       Warn(status, "The file is still updated.", &report_warning_);
     }
-    is_report_refused_ = code == codes::kApiUnknownCall || code == codes::kNotPermitted;
+    is_report_refused_ = code == codes::kNotPermitted;
   }
 
   absl::StatusOr<std::string> RenderSelection(const std::vector<api::Instance>& instances,

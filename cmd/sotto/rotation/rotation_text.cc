@@ -160,9 +160,6 @@ std::string ResumeText(const RotationRecord& record, const RotationOrder& order)
   if (record.is_leak_recorded) {
     return "run " + CommandText(order) + " again to confirm that the old keys are destroyed";
   }
-  if (record.activated && order.now) {
-    return "run `sotto keys remove " + record.from.id + "` to destroy the old key";
-  }
   // After the activation, another `keys rotate` could create one more key. Before it, only the
   // command applies --skip and --retire-after.
   const bool has_options = !order.skip.empty() || order.retire_after_s.has_value();
@@ -171,10 +168,7 @@ std::string ResumeText(const RotationRecord& record, const RotationOrder& order)
     return order.skip.empty() ? "run `sotto keys status --wait` to wait for the members to finish"
                               : "run `sotto keys status` to see whether the members have finished";
   }
-  const std::string text =
-      "run " + CommandText(order) + " to resume at step " + NumberText(record.step);
-  if (!order.after_eviction || !record.resumed) return text;
-  return text + ". The evicted host may have this key too, so rotate once more afterwards";
+  return "run " + CommandText(order) + " to resume at step " + NumberText(record.step);
 }
 
 // How to finish step 2 without the members `names`.
@@ -185,7 +179,7 @@ std::string SkipText(const RotationRecord& record, RotationOrder order,
   if (record.is_leak_recorded) {
     order.lock_out.insert(order.lock_out.end(), names.begin(), names.end());
     effect = ". A host that is locked out may have to rejoin with a token";
-  } else if (!order.now && record.retire_after_s > 0) {
+  } else if (record.retire_after_s > 0) {
     effect = ". The other members then accept the old key for at least " +
              HumanDuration(static_cast<double>(record.retire_after_s));
   }
@@ -321,25 +315,6 @@ void EraseLines(std::string_view label, Complaint* complaint) {
   std::erase_if(complaint->lines, [&](const auto& line) { return line.first == label; });
 }
 
-// A daemon of an earlier release has refused to remove the old key for --now.
-void AddRemovalAdvice(const RotationRecord& record, Complaint* complaint) {
-  EraseLines("do", complaint);
-  std::vector<std::string> needy;
-  for (const NodeProgress& node : record.progress.nodes) {
-    if (IsKnown(node.member) && NeedsKey(node.member, record.from.generation)) {
-      needy.push_back(node.member.name);
-    }
-  }
-  const std::string remove = "`sotto keys remove " + record.from.id;
-  complaint->Add("do", "start or repair " + (needy.empty() ? "those members" : JoinNames(needy)) +
-                           ", then run " + remove + "`");
-  if (needy.size() != 1) return;
-  complaint->Add("do", "or lock " + needy[0] + " out with " + remove +
-                           RepeatFlag("--yes-lock-out", needy) + "`");
-  complaint->Add("do", "or, if " + needy[0] + " will not return, run `sotto forget " +
-                           ShellQuote(needy[0]) + "` and then " + remove + "`");
-}
-
 Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint = ComplaintOf(record.status);
   // The database is down. A longer --timeout would not help.
@@ -352,7 +327,6 @@ Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& ord
   EraseLines("state", &complaint);
   complaint.Add("state", StateText(record, order));
   if (!is_started) return complaint;
-  if (complaint.code == codes::kKeyStillNeeded) AddRemovalAdvice(record, &complaint);
   if (complaint.exit == kExitRefused) return complaint;
   complaint.exit = kExitPartial;
   if (complaint.code.starts_with("DAEMON_")) {
@@ -438,12 +412,11 @@ std::string StepText(Step step, const RotationRecord& record) {
   }
   if (step == Step::kRetire) {
     if (record.from.generation == 0) return "there is no older key to retire";
-    if (record.removed && record.is_leak_recorded) {
+    if (record.removed) {
       return record.left_key.empty()
                  ? "all older keys are destroyed"
                  : "the members reject all older keys, but Systems still has one";
     }
-    if (record.removed) return from + " is removed";
     const char* const kept = record.is_old_key_kept ? kKeptForDownHosts : "";
     if (record.retire_at.empty() || record.retire_after_s == 0) {
       return "members accept " + from + " while a live member needs it" + kept;
@@ -471,12 +444,6 @@ std::string RemovedEarlyText(const std::vector<std::string>& ids) {
   if (ids.empty()) return "";
   return "; the key ring was full, so the retired key" + std::string(ids.size() == 1 ? " " : "s ") +
          JoinWords(ids) + (ids.size() == 1 ? " was" : " were") + " removed early";
-}
-
-std::string OwnRetentionText(const std::vector<std::string>& names) {
-  return "Warning: " + JoinNames(names) + (names.size() == 1 ? " keeps its" : " keep their") +
-         " own rotation.retire_after. --retire-after reaches a separate database only if both "
-         "hosts run 0.6.0 or later.";
 }
 
 bool HasLeftSharedStore(const KeyHolder& member) {
@@ -514,7 +481,7 @@ std::string DownHostsText(const RotationRecord& record, bool is_status) {
 std::string DoneText(const RotationRecord& record) {
   std::string text = "Done in " + HumanDuration(record.seconds) + ".";
   if (const std::string down = DownHostsText(record); !down.empty()) text += " " + down;
-  if (record.removed && record.is_leak_recorded) {
+  if (record.removed) {
     text += " A host that the cluster no longer knows cannot return with an old key.";
   }
   for (const auto& [stand, names] :

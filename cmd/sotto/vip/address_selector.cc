@@ -61,8 +61,7 @@ absl::Status AddressSelector::CheckAnyAvailable(const api::VipNotice& notice,
     const auto conflict = ConflictOfAddress(entry.address, notice, host);
     return conflict && !conflict->may_probe;
   };
-  // sottod 0.5.0 does not say which addresses are in conflict.
-  const bool waits = notice.conflicts.empty() || std::ranges::all_of(entries_, is_taken);
+  const bool waits = std::ranges::all_of(entries_, is_taken);
   return waits ? NotEligibleError(notice.conflict) : absl::OkStatus();
 }
 

@@ -27,9 +27,7 @@ struct VipFlags {
 
 int ListVips(Context& context) {
   using Row = api::VipStatus;
-  auto response = CallStateRoute(context, api::kGetVips, {.all = true});
-  const bool is_local_only = ErrorCode(response.status()) == codes::kDaemonTooOld;
-  if (is_local_only) response = CallStateRoute(context, api::kGetVips);
+  const auto response = CallStateRoute(context, api::kGetVips, {.all = true});
   if (!response.ok()) return context.Fail(response.status());
   const std::vector<Row>& rows = response->data;
   ListView view;
@@ -41,13 +39,7 @@ int ListVips(Context& context) {
   view.notes = [&rows](size_t row) { return rows[row].faults; };
   view.empty = "No host reports a virtual IP address.";
   const int exit = PrintList(context, response->json, view);
-  if (is_local_only) {
-    context.Note(
-        "The running sottod is a release before 0.5.0, and lists only the addresses that this node "
-        "competes for.");
-  } else if (!std::ranges::all_of(rows, &Row::complete)) {
-    context.Note("Some members have not reported. Releases before 0.4.0 never do.");
-  }
+  if (!std::ranges::all_of(rows, &Row::complete)) context.Note("Some members have not reported.");
   return exit;
 }
 

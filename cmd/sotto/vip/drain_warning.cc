@@ -28,11 +28,10 @@ void WarnIfVipHasNoSuccessor(Context& context, const std::string& service) {
         std::ranges::any_of(vip.standbys, is_other) || HasPassingLocalInstance(context, service)) {
       continue;
     }
-    context.err()
-        << "warning: no other host is ready to take over " << vip.lock
-        << (vip.complete
-                ? ", so its addresses are down until the service passes here again.\n"
-                : ", but releases before 0.4.0 do not report that. Check `sotto lock ls`.\n");
+    context.err() << "warning: no other host is ready to take over " << vip.lock
+                  << (vip.complete
+                          ? ", so its addresses are down until the service passes here again.\n"
+                          : ", but some members have not reported. Check `sotto lock ls`.\n");
     for (const std::string& fault : vip.faults) context.err() << "  " << fault << '\n';
   }
 }

@@ -74,51 +74,23 @@ void VipReporter::FetchNotice() {
   report_.ttl_s = kVipReportTtlS;
 }
 
-api::VipReport VipReporter::CompatibleReport() const {
-  api::VipReport report = report_;
-  if (fields_ == Fields::kAll) return report;
-  // After a rollback, sottod would publish a claim to the withheld addresses too.
-  if (!report.withheld.empty()) report.state = "fault";
-  report.devices.clear();
-  report.withheld.clear();
-  if (fields_ == Fields::kWithoutAddresses) report.addresses.clear();
-  return report;
-}
-
 void VipReporter::Send(Duration timeout) {
   if (client_.socket_path() == app_socket_) return;
   report_.prepared_for = notice_.shutdown;
-  const auto call = [this, give_up = BootNow() + timeout] {
-    const Duration left = std::max(give_up - BootNow(), Duration::Millis(1));
-    return ApiClient(client_.socket_path(), ToSeconds(left))
-        .Call(api::kPostVipReport, CompatibleReport());
-  };
-  auto response = call();
-  if (ErrorCode(response.status()) == codes::kDaemonUnreachable ||
-      (response.ok() && response->data.shutdown.empty() && !notice_.shutdown.empty())) {
-    fields_ = Fields::kAll;  // a restart may be an upgrade
-  }
-  while (api::IsUnknownOption(response.status()) && fields_ != Fields::kWithoutAddresses) {
-    fields_ = fields_ == Fields::kAll ? Fields::kWithoutDevices : Fields::kWithoutAddresses;
-    response = call();
-  }
+  const auto response =
+      ApiClient(client_.socket_path(), ToSeconds(timeout)).Call(api::kPostVipReport, report_);
   repeat_at_ = BootNow() + kHolderReportInterval;
   if (ErrorCode(response.status()) == codes::kNotPermitted) app_socket_ = client_.socket_path();
   const bool is_refused = ErrorCode(response.status()) == codes::kLockInvalid;
   if (response.ok() || is_refused) support_ = response.status();
+  // The candidate waits, because an installer restarts sottod after `sotto vip`.
+  const absl::Status explained = api::ExplainOldDaemon(response.status());
+  if (ErrorCode(explained) == codes::kDaemonTooOld)
+    support_ = NotEligibleError(std::string(explained.message()));
   if (response.ok()) {
     notice_ = response->data;
-    // An older sottod also reports no conflict while it is still fetching the members' state.
-    if (fields_ != Fields::kAll && !report_.withheld.empty() && notice_.conflict.empty()) {
-      notice_.conflict =
-          "the running sottod is a release before 0.6.0, which cannot withhold one address";
-    }
   } else if (ErrorCode(response.status()) != codes::kDaemonTimeout) {
-    // An older sottod does not know the route, and cannot tell whether the voters can write.
-    const bool is_older = ErrorCode(response.status()) == codes::kApiUnknownCall;
-    notice_ = is_older
-                  ? api::VipNotice{.can_grant = true}
-                  : api::VipNotice{.conflict = notice_.conflict, .conflicts = notice_.conflicts};
+    notice_ = {.conflict = notice_.conflict, .conflicts = notice_.conflicts};
   }
 }
 

@@ -4,7 +4,6 @@
 #ifndef SOTTO_CMD_SOTTO_VIP_REPORTER_H_
 #define SOTTO_CMD_SOTTO_VIP_REPORTER_H_
 
-#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -36,10 +35,6 @@ class VipReporter {
   const absl::Status& support() const { return support_; }
 
  private:
-  // sottod rejects the fields that its release does not know.
-  enum class Fields : uint8_t { kAll, kWithoutDevices, kWithoutAddresses };
-
-  api::VipReport CompatibleReport() const;
   void Send(Duration timeout);
 
   const ApiClient& client_;
@@ -47,7 +42,6 @@ class VipReporter {
   api::VipNotice notice_;
   absl::Status support_;
   std::string app_socket_;  // it takes no reports
-  Fields fields_ = Fields::kAll;
   Instant repeat_at_;
 };
 

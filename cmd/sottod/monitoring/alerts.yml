@@ -3,8 +3,6 @@
 # If the targets have their own label `cluster`, Prometheus renames sotto's to `exported_cluster`.
 # The rules therefore group by both labels.
 # An incident can raise several alerts. alertmanager.yml groups them into one notification.
-# Nodes up to 0.4.0 lack sotto_cluster_finding. The clauses that end in
-# `unless on (job, instance) sotto_cluster_finding` cover them.
 groups:
   - name: sotto
     rules:
@@ -28,13 +26,10 @@ groups:
         expr: group by (job, cluster, exported_cluster, code, subject, level) (target:finding:causes)
 
       # The causes that a target reports about itself or its services.
-      # The last clause is for 0.5.0, which does not say which of the failing services are its own.
       - record: target:finding:own
         expr: >-
           target:finding:causes{code!="SERVICE_FAILING", level!="note"} and on (job, instance, subject) target:member:scraped
           or target:finding:causes and on (job, instance, code, subject) sotto_health_finding_subject
-          or (target:finding:causes{code="SERVICE_FAILING"} and on (job, instance, code) sotto_health_finding
-          unless on (job, instance) sotto_health_finding_subject)
       # While a target cannot be scraped, its warnings continue for 3 minutes.
       # A finding that other nodes still report continues for a day.
       - record: target:finding:unscraped
@@ -92,15 +87,10 @@ groups:
         expr: >-
           target:member:known and on (cluster, exported_cluster, subject) cluster:member:dead
           or on (cluster, exported_cluster, subject) cluster:member:dead
-          or on (cluster, exported_cluster) max by (job, cluster, exported_cluster)
-          ((sotto_members{state="dead"} unless on (job, instance) sotto_cluster_finding)
-          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: >-
-            Cluster {{ or $labels.exported_cluster $labels.cluster }} has
-            {{ if $labels.subject }}lost {{ $labels.subject }}{{ else }}{{ $value }} dead member(s){{ end }}
+          summary: "Cluster {{ or $labels.exported_cluster $labels.cluster }} has lost {{ $labels.subject }}"
           description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
 
       - alert: SottoMemberFlapping
@@ -134,41 +124,33 @@ groups:
           description: "Member lists normally converge within seconds. Run `sotto reach` to find nodes that cannot reach each other."
 
       - alert: SottoUnhealthy
-        expr: >-
-          target:finding:alerting{level="red"}
-          or (sotto_health_findings{level="red"} > 0 unless on (job, instance) sotto_cluster_finding)
+        expr: target:finding:alerting{level="red"}
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: >-
-            {{ if $labels.subject }}{{ $labels.code }} on {{ $labels.subject }}
-            {{- else }}{{ $labels.instance }} reports critical health{{ end }}
-          description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
+          summary: "{{ $labels.code }} on {{ $labels.subject }}"
+          description: "Run `sotto status` on an affected host to see the problem and how to fix it."
 
       # The excluded codes have their own alerts.
       - alert: SottoWarnings
         expr: >-
           target:finding:alerting{level="yellow", code!~"MEMBER_DEAD|LOCK_NO_MAJORITY|LOCK_RESET_NEEDED|VIP_NO_HOLDER|DB_.*",
           code!~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"}
-          or (sotto_health_findings{level="yellow"} > 0 unless on (job, instance) sotto_cluster_finding)
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: >-
             {{ if eq $labels.code "SERVICE_FAILING" }}{{ $labels.instance }} reports a failing instance of {{ $labels.subject }}
-            {{- else if $labels.subject }}{{ $labels.code }} on {{ $labels.subject }}
-            {{- else }}{{ $labels.instance }} has reported a health warning for 30 minutes{{ end }}
-          description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
+            {{- else }}{{ $labels.code }} on {{ $labels.subject }}{{ end }}
+          description: "Run `sotto status` on an affected host to see the problem and how to fix it."
 
       - alert: SottoKeyExposed
         expr: >-
           target:finding:alerting{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER", level!="note"}
-          or (sotto_health_finding{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"} > 0
-          unless on (job, instance) sotto_cluster_finding)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "An eviction or leak response is unfinished: {{ $labels.code }} ({{ or $labels.subject $labels.instance }})"
+          summary: "An eviction or leak response is unfinished: {{ $labels.code }} ({{ $labels.subject }})"
           description: "Run `sotto status`. It names the host that blocks it and the command that helps."
 
       - alert: SottoKeyChangeBlocked
@@ -243,12 +225,10 @@ groups:
       - alert: SottoDatabaseDown
         expr: >-
           group without (code, level) (target:finding:alerting{code=~"DB_.*", level!="note"})
-          or (sotto_sql_up == 0 unless on (job, instance) sotto_cluster_finding)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: >-
-            {{ or $labels.subject $labels.instance }} cannot use the database
+          summary: "{{ $labels.subject }} cannot use the database"
           description: "The cluster keeps working with its current keys, but key rotation is paused."
 
       # A cut-off node has its own alert, so it counts only if no scraped node can get a lock.

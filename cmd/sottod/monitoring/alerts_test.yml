@@ -26,7 +26,8 @@ tests:
       - {series: 'sotto_key_seals_total{job="sotto", instance="c", key_id="22"}', values: "_x33 0+100x26"}
       - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="node"}', values: "864000x60"}
       - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="crl"}', values: "200000x60"}
-      - {series: 'sotto_sql_up{job="sotto", instance="a"}', values: "1x20 0x8 1x30"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="a", level="yellow"}', values: "_x21 1x8 stale"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "_x21 1 stale"}
     alert_rule_test:
       - {eval_time: 21m, alertname: SottoNotScraped, exp_alerts: []}
       - {eval_time: 21m, alertname: SottoMemberDead, exp_alerts: []}
@@ -45,7 +46,7 @@ tests:
     input_series:
       - {series: 'up{job="sotto", instance="b"}', values: "1x5 0x20"}
       - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x25"}
-      - {series: 'sotto_members{job="sotto", instance="a", state="dead"}', values: "0x5 1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "_x6 1x20"}
     alert_rule_test:
       - eval_time: 9m
         alertname: SottoNotScraped
@@ -57,9 +58,9 @@ tests:
       - eval_time: 9m
         alertname: SottoMemberDead
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, cluster: edge}
+          - exp_labels: {severity: warning, job: sotto, cluster: edge, subject: b}
             exp_annotations:
-              summary: "Cluster edge has 1 dead member(s)"
+              summary: "Cluster edge has lost b"
               description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
 
   - name: one node of three stays alone, and only its own cluster says so
@@ -93,7 +94,10 @@ tests:
       - {series: 'sotto_frames_dropped_total{job="sotto", instance="a", reason="replay_old"}', values: "0+3x60"}
       - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="node"}', values: "86400x60"}
       - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="crl"}', values: "7200x60"}
-      - {series: 'sotto_sql_up{job="sotto", instance="a"}', values: "0x60"}
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x60"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="ISOLATED", subject="a", level="red"}', values: "1x60"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="KEY_PLAIN", subject="a", level="yellow"}', values: "1x60"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="a", level="yellow"}', values: "1x60"}
     alert_rule_test:
       - eval_time: 3m
         alertname: SottoViewsDiffer
@@ -105,17 +109,17 @@ tests:
       - eval_time: 2m
         alertname: SottoUnhealthy
         exp_alerts:
-          - exp_labels: {severity: critical, job: sotto, instance: a, level: red}
+          - exp_labels: {severity: critical, job: sotto, instance: a, cluster: edge, code: ISOLATED, subject: a, level: red}
             exp_annotations:
-              summary: "a reports critical health"
-              description: "Run `sotto status` on that host to see the problem and how to fix it."
+              summary: "ISOLATED on a"
+              description: "Run `sotto status` on an affected host to see the problem and how to fix it."
       - eval_time: 31m
         alertname: SottoWarnings
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, instance: a, level: yellow}
+          - exp_labels: {severity: warning, job: sotto, instance: a, cluster: edge, code: KEY_PLAIN, subject: a, level: yellow}
             exp_annotations:
-              summary: "a has reported a health warning for 30 minutes"
-              description: "Run `sotto status` on that host to see the problem and how to fix it."
+              summary: "KEY_PLAIN on a"
+              description: "Run `sotto status` on an affected host to see the problem and how to fix it."
       - eval_time: 10m
         alertname: SottoFramesForged
         exp_alerts:
@@ -140,7 +144,7 @@ tests:
       - eval_time: 11m
         alertname: SottoDatabaseDown
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, instance: a}
+          - exp_labels: {severity: warning, job: sotto, instance: a, cluster: edge, subject: a}
             exp_annotations:
               summary: "a cannot use the database"
               description: "The cluster keeps working with its current keys, but key rotation is paused."
@@ -165,8 +169,8 @@ tests:
   - name: a leaked key that a stopped host keeps alive
     interval: 1m
     input_series:
-      - {series: 'sotto_health_finding{job="sotto", instance="a", code="KEY_NOT_DESTROYED", level="yellow"}', values: "1x10"}
-      - {series: 'sotto_health_finding{job="sotto", instance="a", code="KEY_PLAIN", level="yellow"}', values: "1x10"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="KEY_NOT_DESTROYED", subject="a", level="yellow"}', values: "1x10"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="KEY_PLAIN", subject="a", level="yellow"}', values: "1x10"}
       - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
       - {series: 'sotto_unmet_blocked_by{job="sotto", instance="a", code="KEY_NOT_DESTROYED", member="c"}', values: "1x10"}
     alert_rule_test:
@@ -175,7 +179,7 @@ tests:
       - eval_time: 6m
         alertname: SottoKeyExposed
         exp_alerts:
-          - exp_labels: {severity: critical, job: sotto, instance: a, code: KEY_NOT_DESTROYED, level: yellow}
+          - exp_labels: {severity: critical, job: sotto, instance: a, cluster: edge, code: KEY_NOT_DESTROYED, subject: a, level: yellow}
             exp_annotations:
               summary: "An eviction or leak response is unfinished: KEY_NOT_DESTROYED (a)"
               description: "Run `sotto status`. It names the host that blocks it and the command that helps."
@@ -196,16 +200,16 @@ tests:
       - {series: 'sotto_node_info{job="sotto", instance="b", cluster="prod", exported_cluster="core"}', values: "1x30"}
       - {series: 'sotto_members{job="sotto", instance="b", cluster="prod", state="alive"}', values: "1x30"}
       - {series: 'sotto_key_seals_total{job="sotto", instance="b", cluster="prod", key_id="bb"}', values: "0+100x30"}
-      - {series: 'sotto_members{job="sotto", instance="b", cluster="prod", state="dead"}', values: "1x30"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", cluster="prod", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "1x30"}
     alert_rule_test:
       - {eval_time: 20m, alertname: SottoMembersMissing, exp_alerts: []}
       - {eval_time: 20m, alertname: SottoKeysDiffer, exp_alerts: []}
       - eval_time: 20m
         alertname: SottoMemberDead
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, cluster: prod, exported_cluster: core}
+          - exp_labels: {severity: warning, job: sotto, cluster: prod, exported_cluster: core, subject: c}
             exp_annotations:
-              summary: "Cluster core has 1 dead member(s)"
+              summary: "Cluster core has lost c"
               description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
 
   - name: an address loses its holder, and a job's lock starts to expire
@@ -676,14 +680,14 @@ tests:
           - {labels: '{alertname="SottoWarnings", instance="b", subject="web"}', value: 10}
           - {labels: '{alertname="SottoWarnings", instance="c", subject="db"}', value: 10}
 
-  - name: a failing service alerts on its host, which runs 0.5.0
+  - name: the alert about a failing service names its host
     interval: 1m
     input_series:
       - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
       - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x50"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x50"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x50"}
-      - {series: 'sotto_health_finding{job="sotto", instance="b", code="SERVICE_FAILING"}', values: "1x50"}
+      - {series: 'sotto_health_finding_subject{job="sotto", instance="b", code="SERVICE_FAILING", subject="web"}', values: "1x50"}
     promql_expr_test:
       - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 39m

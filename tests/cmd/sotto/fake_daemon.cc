@@ -154,7 +154,7 @@ RunResult RunSotto(const std::vector<std::string>& args, const RunOptions& optio
 
 const char kStatusJson[] = R"json({"schema":"sotto.status/1","observer":"gw-1",
   "as_of":"2026-11-21T14:02:11.120Z","complete":true,"data":{
-  "cluster":"edge-prod","node":"gw-1","version":"0.1.0","pid":4711,"up_s":264000.1,
+  "cluster":"edge-prod","node":"gw-1","version":"0.9.0","pid":4711,"up_s":264000.1,
   "health":"warning",
   "notes":[{"code":"CERT_ENDS_SOON","level":"yellow","text":"the node certificate ends in 4d"}],
   "members":{"alive":5,"suspect":0,"dead":0,"left":1,"forgotten":0},
@@ -175,7 +175,11 @@ const char kStatusJson[] = R"json({"schema":"sotto.status/1","observer":"gw-1",
   "refusals":[{"at":"2026-11-21T14:02:01.002Z","code":"CERT_UNTRUSTED","peer":"10.0.0.9:41022",
                "message":"another CA"}],
   "handlers":[{"on":["member_died"],"program":"/usr/local/lib/failover","runs":4,"failed":1,
-               "dropped":0,"waiting":2,"last_error":null}]}})json";
+               "dropped":0,"waiting":2,"last_error":null}],
+  "ready":true,
+  "findings":[{"code":"CERT_ENDS_SOON","level":"yellow","text":"the node certificate ends in 4d",
+               "members":["gw-1"],"local":true,"layer":"certificate",
+               "command":"sotto explain CERT_ENDS_SOON"}]}})json";
 
 const char kMembersJson[] = R"json({"schema":"sotto.members/1","observer":"gw-1",
   "as_of":"2026-11-21T14:02:11.120Z","complete":true,"data":[
@@ -323,17 +327,17 @@ const char kCertsJson[] = R"json({"schema":"sotto.certs/1","observer":"gw-1",
   "as_of":"2026-11-21T14:02:11.120Z","complete":true,"data":[
   {"use":"node","subject":"sotto://edge-prod/node/gw-1","issuer":"O=edge-prod","serial":"1f2e",
    "key":"EC P-256","not_before":"2026-11-12T00:00:00Z","not_after":"2026-12-12T00:00:00Z",
-   "valid_s":1814400,"sha256":"ab12"}]})json";
+   "valid_s":1814400,"sha256":"ab12","expiry":"ok"}]})json";
 
 const char kMemberCertsJson[] = R"json({"schema":"sotto.member_certs/1","observer":"gw-1",
   "as_of":"2026-11-21T14:02:11.120Z","complete":true,"data":[
   {"use":"node","subject":"sotto://edge-prod/node/gw-1","issuer":"O=edge-prod","serial":"1f2e",
    "key":"EC P-256","not_before":"2026-11-12T00:00:00Z","not_after":"2029-01-20T00:00:00Z",
-   "valid_s":68248669,"sha256":"ab12","member":"gw-1","self":true,"state":"alive",
+   "valid_s":68248669,"sha256":"ab12","expiry":"ok","member":"gw-1","self":true,"state":"alive",
    "renewal":"2027-08-05T08:00:00Z","ca_key":"yes"},
   {"use":"node","subject":"sotto://edge-prod/node/gw-2","issuer":"O=edge-prod","serial":"1f2f",
    "key":"EC P-256","not_before":"2026-10-22T00:00:00Z","not_after":"2026-11-22T00:00:00Z",
-   "valid_s":35869,"sha256":"cd34","member":"gw-2","self":false,"state":"dead",
+   "valid_s":35869,"sha256":"cd34","expiry":"soon","member":"gw-2","self":false,"state":"dead",
    "renewal":"2026-11-02T00:00:00Z","ca_key":"no"}]})json";
 
 }  // namespace sotto::testing

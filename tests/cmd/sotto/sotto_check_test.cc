@@ -100,7 +100,9 @@ TEST_F(Check, ReportsTheStatusInOneLine) {
   Tell("an old key", {"--key-max-age", "12h,2d"});
   Tell("a certificate that ends", {"--cert-within", "30d,22d"});
 
-  Serve(Notes({Note("yellow", "CERT_EXPIRES_SOON", EndsSoonText())}));
+  json::object own = Note("yellow", "CERT_EXPIRES_SOON", EndsSoonText());
+  own["members"].emplace_array().push_back("gw-1");
+  Serve(Notes(json::array(1, own)));
   Tell("health looks 60 days ahead", {});
   Tell("a limit that is given replaces that", {"--cert-within", "14d,3d"});
 
@@ -167,7 +169,6 @@ TEST_F(Check, ACertificateLimitReplacesOnlyTheFindingAboutThisNode) {
       json::object note = Note("yellow", "CERT_EXPIRES_SOON", "any wording");
       if (is_own) note["members"].emplace_array().push_back(data["node"]);
       data["notes"].emplace_array().push_back(note);
-      data["ready"] = true;
     });
     EXPECT_EQ(Ask({"check", "--cert-within", "1d"}).exit, is_own ? 0 : 1);
   }

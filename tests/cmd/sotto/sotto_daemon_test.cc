@@ -376,17 +376,16 @@ TEST(Commands, InviteSaysWhatTheDatabaseMeansForANewHost) {
 TEST(Commands, RevokeAllIsPartialUntilEveryIssuerConfirms) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));
-  daemon.Answer(
-      "GET /v1/invite/tokens",
-      Envelope("tokens", R"([{"id":"0123456789abcdef","state":"revoked","group":"web"}])"));
-  daemon.Answer("POST /v1/invite/end", Envelope("invitations_ended", R"({"ended":1})"));
-  daemon.Answer("POST /v1/invite/revoke", Envelope("token_revoked", R"({"unconfirmed":["gw-2"]})"));
-  daemon.Answer("POST /v1/invite/revoke", Envelope("token_revoked", R"({"unconfirmed":[]})"));
+  for (const char* data : {R"({"ended":1,"unconfirmed":["gw-2"]})", R"({"ended":1})",
+                           R"({"ended":1,"unconfirmed":[]})"}) {
+    daemon.Answer("POST /v1/invite/end", Envelope("invitations_ended", data));
+  }
   const std::vector<std::string> args = {"--target", dir.File("s"), "invite", "--revoke-all"};
   const RunResult result = RunSotto(args);
   EXPECT_EQ(result.exit, 3);
   EXPECT_TRUE(Has(result.err, "Not confirmed by gw-2")) << result.err;
   EXPECT_FALSE(Has(result.out, "No token")) << result.out;
+  EXPECT_EQ(RunSotto(args).exit, 3) << "an answer without the list confirms nothing";
   EXPECT_EQ(RunSotto(args).exit, 0);
 }
 
@@ -638,16 +637,15 @@ TEST(Wait, AHealthyNodeThatHasMetNobodyIsNotThereYet) {
     return text.replace(text.find(before), before.size(), after);
   };
   FakeDaemon daemon(dir.File("s"));
-  daemon.Answer("GET /v1/status", healthy("\"announced\":true", "\"announced\":false"));
+  daemon.Answer("GET /v1/status", healthy("\"ready\":true", "\"ready\":false"));
   daemon.Answer("GET /v1/status", healthy("CERT_ENDS_SOON\",\"level\":\"yellow",
                                           "CONTACTS_UNREACHED\",\"level\":\"note"));
-  daemon.Answer("GET /v1/status", healthy("\"leaving\":false", "\"leaving\":true"));
   daemon.Answer("GET /v1/status", healthy("\"alive\":1", "\"alive\":2"));
   const RunResult result = RunSotto({"--target", dir.File("s"), "wait", "--healthy"});
   EXPECT_EQ(result.exit, 0) << result.err;
   EXPECT_TRUE(Has(result.err, "waiting for this node to join another member")) << result.err;
   EXPECT_TRUE(Has(result.out, "2 members alive")) << result.out;
-  EXPECT_EQ(daemon.requests().size(), 4u);
+  EXPECT_EQ(daemon.requests().size(), 3u);
 }
 
 TEST(Output, QuietKeepsDataAndDropsTalk) {

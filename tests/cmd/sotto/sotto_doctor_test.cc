@@ -116,8 +116,8 @@ TEST(Doctor, ShowsEveryWarningOfTheNode) {
   const TempDir dir;
   FakeDaemon daemon(dir.File("s"));
   daemon.Answer("GET /v1/status",
-                R"({"schema":"sotto.status/1","data":{"health":"critical","notes":[
-      {"code":"ISOLATED","level":"red","text":"a"},
+                R"({"schema":"sotto.status/1","data":{"health":"critical","ready":true,"findings":[
+      {"code":"ISOLATED","level":"red","text":"a","command":"sotto explain ISOLATED"},
       {"code":"STATE_UNWRITABLE","level":"yellow","text":"b"}]}})");
   const RunResult result = RunSotto(
       {"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor", "--only", "sottod"});
@@ -125,6 +125,21 @@ TEST(Doctor, ShowsEveryWarningOfTheNode) {
   EXPECT_TRUE(
       Has(result.out, "ISOLATED: a\n  do  sotto explain ISOLATED\n  and STATE_UNWRITABLE: b"))
       << result.out;
+}
+
+TEST(UnsupportedDaemon, GetsNoHealthVerdict) {
+  const TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/status", R"({"schema":"sotto.status/1","data":{"health":"healthy"}})");
+  for (std::vector<std::string> words : {std::vector<std::string>{"status"},
+                                         {"wait", "--ready"},
+                                         {"wait", "--healthy"},
+                                         {"doctor", "--only", "sottod"}}) {
+    words.insert(words.begin(), {"--target", dir.File("s"), "--config", dir.File("none.toml")});
+    const RunResult result = RunSotto(words);
+    EXPECT_EQ(result.exit, 1) << words[4];
+    EXPECT_TRUE(Has(result.out + result.err, "an older release")) << result.out << result.err;
+  }
 }
 
 TEST(Doctor, SkipsChecksThatTheUserMayNotRun) {

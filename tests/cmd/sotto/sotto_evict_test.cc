@@ -25,8 +25,8 @@ std::string Envelope(const std::string& schema, const std::string& data) {
          data + "}";
 }
 
-std::string KeyStatus(bool is_current) {
-  return Envelope("key_status", std::string(is_current ? R"({"security":{},)" : "{") + R"(
+std::string KeyStatus() {
+  return Envelope("key_status", R"({"security":{},
     "cluster":"edge-prod","store":{"ok":true},"active":{"generation":13,"id":"41d0-77be"},
     "members":[{"name":"gw-1","state":"alive","living":true,"held":13,"sealing":13},
                {"name":"gw-2","state":"alive","living":true,"held":13,"sealing":13}]})");
@@ -36,13 +36,10 @@ class Evict : public ::testing::Test {
  protected:
   Evict() : daemon_(dir_.File("s")) { daemon_.Answer("GET /v1/members?all=1", kMembersJson); }
 
-  // `is_current`: the daemon reports `security`, which earlier releases do not.
-  void AnswersKeyStatus(bool is_current) {
-    daemon_.Answer("GET /v1/keys/status", KeyStatus(is_current));
-  }
+  void AnswersKeyStatus() { daemon_.Answer("GET /v1/keys/status", KeyStatus()); }
   // Both live members already encrypt with the key that replaces the exposed one.
   void AnswersAKeyChange() {
-    daemon_.Answer("GET /v1/keys/status?ask=1", KeyStatus(true));
+    daemon_.Answer("GET /v1/keys/status?ask=1", KeyStatus());
     daemon_.Answer("POST /v1/keys/replace",
                    Envelope("key_prepare", R"({"generation":13,"id":"41d0-77be","resumed":true,)"
                                            R"("active":{"generation":12,"id":"9f3c-21aa"}})"));
@@ -68,21 +65,21 @@ class Evict : public ::testing::Test {
 };
 
 TEST_F(Evict, ReportsConfirmationsAndSecretsThatTheHostStillHas) {
-  AnswersKeyStatus(/*is_current=*/false);
+  AnswersKeyStatus();
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":["gw-5"],)"
           R"("ended_invitations":1,"still_knows":["encryption.kek","store.password"]})");
-  const RunResult result = Run({"gw-3", "--yes", "--keep-key"});
+  const RunResult result = Run({"gw-3", "--yes", "--keep-key", "--timeout", "100ms"});
   EXPECT_EQ(result.exit, 3) << result.err;
   EXPECT_THAT(result.out, HasSubstr("Evicted gw-3. 2 of 3 live members confirmed it."));
   EXPECT_THAT(result.err,
               AllOf(HasSubstr("gw-5 did not confirm the eviction of gw-3"),
                     HasSubstr("sotto invite"), HasSubstr("key-encryption key (encryption.kek)"),
                     HasSubstr("database password (store.password)")));
-  EXPECT_EQ(json::parse(daemon_.requests().back().body), json::parse(R"({"name":"gw-3"})"));
+  EXPECT_EQ(Posted("/v1/evict").front(), json::parse(R"({"name":"gw-3","rekey":false})"));
 }
 
 TEST_F(Evict, SaysThatTheListOfAdmittedHostsIsIncomplete) {
-  AnswersKeyStatus(/*is_current=*/false);
+  AnswersKeyStatus();
   Answers(R"({"name":"gw-3","refused_by":["gw-1"],"unheard":[],"admitted_hosts":["web-1"],)"
           R"("admitted_hosts_truncated":true})");
   EXPECT_THAT(Run({"gw-3", "--yes", "--keep-key"}).err,
@@ -101,20 +98,20 @@ TEST_F(Evict, AnUnknownNameRequiresTheForgottenFlag) {
   EXPECT_NE(result.exit, 0);
   EXPECT_THAT(result.err, AllOf(HasSubstr("MEMBER_UNKNOWN"), HasSubstr("did you mean gw-3?"),
                                 HasSubstr("--forgotten")));
-  AnswersKeyStatus(/*is_current=*/true);
+  AnswersKeyStatus();
   Answers(R"({"name":"gw-33","refused_by":["gw-1"],"unheard":[]})");
   EXPECT_EQ(Run({"gw-33", "--yes", "--keep-key", "--forgotten"}).exit, 0);
 }
 
 TEST_F(Evict, FailsIfTheCaDirectoryIsMissing) {
-  AnswersKeyStatus(/*is_current=*/true);
+  AnswersKeyStatus();
   const RunResult result = Run({"gw-3", "--yes", "--ca-dir", dir_.File("none")});
   EXPECT_NE(result.exit, 0);
   EXPECT_THAT(result.err, HasSubstr("FILE_MISSING"));
 }
 
 TEST_F(Evict, WaitsForEveryMemberAndThenForTheNewKey) {
-  AnswersKeyStatus(/*is_current=*/true);
+  AnswersKeyStatus();
   AnswersAKeyChange();
   Answers(R"({"name":"gw-3","refused_by":["gw-1"],"unheard":["gw-2"]})");
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[]})");
@@ -128,7 +125,7 @@ TEST_F(Evict, WaitsForEveryMemberAndThenForTheNewKey) {
 }
 
 TEST_F(Evict, RepeatsAnOrderThatMissesAnAdmissionAndNamesIssuersThatAreDown) {
-  AnswersKeyStatus(/*is_current=*/true);
+  AnswersKeyStatus();
   Answers(R"({"name":"gw-3","refused_by":["gw-1"],"unheard":["gw-2"]})");
   Answers(R"({"name":"gw-3","refused_by":[],"unheard":["gw-1","gw-2"],"uncovered_unix_ms":9})");
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[],"issuers_down":["gw-4"]})");
@@ -141,7 +138,7 @@ TEST_F(Evict, RepeatsAnOrderThatMissesAnAdmissionAndNamesIssuersThatAreDown) {
 }
 
 TEST_F(Evict, AMemberThatCannotSaveTheEvictionIsExit3) {
-  AnswersKeyStatus(/*is_current=*/true);
+  AnswersKeyStatus();
   Answers(R"({"name":"gw-3","refused_by":["gw-1"],"unheard":["gw-2"],"unwritable":["gw-2"]})");
   const RunResult result = Run({"gw-3", "--yes", "--timeout", "100ms"});
   EXPECT_EQ(result.exit, 3);
@@ -152,7 +149,7 @@ TEST_F(Evict, AMemberThatCannotSaveTheEvictionIsExit3) {
 }
 
 TEST_F(Evict, WarnsThatAnEvictedIssuerHasTheCaKey) {
-  AnswersKeyStatus(/*is_current=*/true);
+  AnswersKeyStatus();
   AnswersAKeyChange();
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[],"was_issuer":true})");
   const RunResult result = Run({"gw-3", "--yes"});
@@ -162,7 +159,7 @@ TEST_F(Evict, WarnsThatAnEvictedIssuerHasTheCaKey) {
 }
 
 TEST_F(Evict, WarnsOfDatabaseAccessUntilItIsRemoved) {
-  AnswersKeyStatus(/*is_current=*/true);
+  AnswersKeyStatus();
   AnswersAKeyChange();
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[],"has_store_access":true})");
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[]})");
@@ -181,7 +178,7 @@ TEST_F(Evict, WarnsOfDatabaseAccessUntilItIsRemoved) {
 }
 
 TEST_F(Evict, AccessRemovedNamesTheNextHostAfterARestore) {
-  json::value status = json::parse(KeyStatus(/*is_current=*/true));
+  json::value status = json::parse(KeyStatus());
   status.at("data").at("store") =
       json::parse(R"({"ok":false,"code":"STORE_EXPOSED","message":"gw-4 may log in"})");
   daemon_.Answer("GET /v1/keys/status", json::serialize(status));
@@ -193,10 +190,10 @@ TEST_F(Evict, AccessRemovedNamesTheNextHostAfterARestore) {
 }
 
 TEST_F(Evict, AccessRemovedFailsWhileTheDatabaseIsExposed) {
-  json::value status = json::parse(KeyStatus(/*is_current=*/true));
+  json::value status = json::parse(KeyStatus());
   status.at("data").at("security") = json::parse(
       R"({"unmet":[{"code":"STORE_EXPOSED","message":"gw-3 wrote","members":["gw-3"]}]})");
-  AnswersKeyStatus(/*is_current=*/true);
+  AnswersKeyStatus();
   AnswersAKeyChange();
   daemon_.Answer("GET /v1/keys/status?ask=1", json::serialize(status));
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[]})");

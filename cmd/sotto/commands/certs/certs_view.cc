@@ -5,7 +5,6 @@
 #include <cstdlib>
 #include <string>
 
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/output/text.h"
 
 namespace sotto::cli {
@@ -39,9 +38,8 @@ std::string ValidRaw(const api::Certificate& row, std::optional<int64_t> revoked
 }
 
 std::string ValidColor(const api::Certificate& row, std::optional<int64_t> revoked_unix_s) {
-  const std::string expiry = api::ExpiryOf(row);
-  if (expiry == "expired" || revoked_unix_s) return "red";
-  return expiry == "soon" ? "yellow" : "";
+  if (row.expiry == "expired" || row.use == "unreadable" || revoked_unix_s) return "red";
+  return row.expiry == "soon" ? "yellow" : "";
 }
 
 template <typename Row>

@@ -16,7 +16,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/local_setup.h"
@@ -205,7 +204,8 @@ void AddNotes(const api::Status& status, const Thresholds& thresholds, Report* r
     const std::string& level = note.level;
     const std::string& code = note.code;
     const bool is_decided = thresholds.certificate.warning.has_value() &&
-                            code == codes::kCertExpiresSoon && api::IsAboutSelf(status, note);
+                            code == codes::kCertExpiresSoon &&
+                            std::ranges::count(note.members, status.node) > 0;
     if (is_decided) continue;
     const State state = level == "red" ? kCritical : level == "yellow" ? kWarning : kOk;
     report->Add(state, absl::StrCat(code, ": ", note.text));

@@ -19,7 +19,6 @@
 
 #include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/finding_lines.h"
@@ -151,7 +150,7 @@ std::string SummaryText(const api::Response<api::Status>& status, const json::ar
   for (const auto& [state, count] : counts.get_object()) {
     if (count.get_uint64() > 0) text += PlainOf(count) + " " + std::string(state) + "\n";
   }
-  for (const api::Finding& finding : api::FindingsIn(data)) {
+  for (const api::Finding& finding : data.findings.value_or(std::vector<api::Finding>())) {
     text += (finding.local ? finding.level : "cluster") + " " + FindingLine(finding) + "\n";
   }
   text += "\nFiles:\n";

@@ -128,7 +128,10 @@ class Doctor {
 
  private:
   const absl::StatusOr<api::Response<api::Status>>& DaemonStatus() {
-    if (!status_) status_ = client_.Call(api::kGetStatus);
+    if (status_) return *status_;
+    status_ = client_.Call(api::kGetStatus);
+    if (!status_->ok()) return *status_;
+    if (absl::Status old = api::CheckHasVerdicts((*status_)->data); !old.ok()) status_ = old;
     return *status_;
   }
 
@@ -154,11 +157,7 @@ class Doctor {
   Finding LookAtDaemon() {
     if (!DaemonStatus().ok()) return FailureOf(context_, DaemonStatus().status());
     const api::Status& data = DaemonStatus()->data;
-    std::vector<api::Member> members;
-    if (!data.findings) {
-      if (const auto listed = client_.Call(api::kGetMembers); listed.ok()) members = listed->data;
-    }
-    shown_ = api::FindingsIn(data, members);
+    shown_ = *data.findings;
     std::erase_if(
         shown_, [](const api::Finding& one) { return one.level == "note" && one.command.empty(); });
     if (shown_.empty()) {
@@ -403,8 +402,8 @@ class Doctor {
     const auto certificates = client_.Call(api::kGetMemberCerts);
     if (!certificates.ok()) return FailureOf(context_, certificates.status());
     const auto level_of = [](const api::Certificate& one) {
-      const std::string expiry = api::ExpiryOf(one);
-      return expiry == "ok" ? Level::kOk : expiry == "soon" ? Level::kWarning : Level::kFailure;
+      if (one.expiry == "expired" || one.valid_s <= 0) return Level::kFailure;
+      return one.expiry == "ok" ? Level::kOk : Level::kWarning;
     };
     // A fresh short-lived certificate must not hide one that is overdue but expires later.
     const auto worst = std::ranges::max_element(certificates->data, {}, [&](const auto& one) {
@@ -444,8 +443,7 @@ class Doctor {
     return {Level::kFailure, code + ": " + store.message, "sotto explain " + code, code};
   }
 
-  // It uses its own connection, so it also works with an older daemon. The config check reports
-  // why a connection fails.
+  // It uses its own connection. The config check reports why a connection fails.
   Finding LookAtTables(const std::string& url, const std::string& text) {
     if (url.starts_with("sqlite")) return {Level::kOk, text, {}};
     const Finding unchecked{Level::kOk, text + "; could not check for hidden tables", {}};
@@ -465,8 +463,9 @@ class Doctor {
   }
 
   Finding LookAtClock() {
+    const auto& status = DaemonStatus();
     for (const api::Finding& one :
-         api::FindingsIn(DaemonStatus().ok() ? DaemonStatus()->data : api::Status())) {
+         status.ok() ? *status->data.findings : std::vector<api::Finding>()) {
       if (one.local && one.layer == "clock")
         return {Level::kWarning, FindingLine(one), RemedyLine(one), one.code};
     }

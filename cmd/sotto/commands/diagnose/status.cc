@@ -25,7 +25,7 @@ std::string ClockOf(const std::string& utc) {
 
 std::string HealthText(const api::Status& data) {
   std::string health = absl::AsciiStrToUpper(data.health);
-  const std::vector<api::Finding> findings = api::FindingsIn(data);
+  const std::vector<api::Finding>& findings = *data.findings;
   if (findings.empty()) return health;
   // The list is sorted by layer, so an unrelated warning can come before a critical finding.
   for (const char* level : {"red", "yellow"}) {
@@ -138,7 +138,7 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
   const uint64_t pid = data.pid;
   line(data.embedded ? "embedded" : "sottod",
        data.version + ", pid " + std::to_string(pid) + ", up " + HumanDuration(data.up_s));
-  for (const api::Finding& finding : api::FindingsIn(data)) {
+  for (const api::Finding& finding : *data.findings) {
     std::string text =
         Escape((finding.local ? finding.level : "cluster") + " " + FindingLine(finding));
     if (!finding.command.empty()) text += "\n  do  " + Escape(RemedyLine(finding));
@@ -157,6 +157,7 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
 absl::StatusOr<int> RunStatus(Context& context) {
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetStatus));
+  SOTTO_RETURN_IF_ERROR(api::CheckHasVerdicts(envelope.data));
   const int exit =
       PrintOne(context, envelope, [&](std::ostream& out) { PrintStatus(context, envelope, out); });
   const bool critical = envelope.data.health == "critical";

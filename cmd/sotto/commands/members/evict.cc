@@ -8,6 +8,7 @@
 #include "cmd/agent/completion.h"
 #include "cmd/agent/keys/unmet.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/keys/keys.h"
@@ -89,7 +90,7 @@ absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& k
     SOTTO_ASSIGN_OR_RETURN(lines, SignEviction(*pair, authority.cluster, flags.name, until_ms));
   }
   // An entry without an order would replace one that ordered a key change.
-  if (!keys.security || flags.keep_key) return lines;
+  if (flags.keep_key) return lines;
   const KeyHolder* member = keys.Find(flags.name);
   const bool shares_store =
       member != nullptr ? member->in_store : !keys.store.url.starts_with("sqlite:");
@@ -104,16 +105,17 @@ absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& k
 
 // `admitted_ms` is the date of an admission that the eviction must cover.
 absl::StatusOr<api::Response<api::Eviction>> Order(const ApiClient& client, const EvictFlags& flags,
-                                                   bool* can_check, int64_t admitted_ms = 0) {
+                                                   int64_t admitted_ms = 0) {
   SOTTO_ASSIGN_OR_RETURN(const auto status, client.Call(api::kGetKeyStatus));
   const KeyStatus keys = ReadKeyStatus(status);
-  *can_check = keys.security.has_value();
   api::EvictRequest body{.name = flags.name, .access_removed = flags.access_removed};
-  if (*can_check) body.rekey = !flags.keep_key;
+  body.rekey = !flags.keep_key;
   if (!flags.ca_dir.empty()) {
     SOTTO_ASSIGN_OR_RETURN(body.line, SignWith(flags, keys, admitted_ms));
   }
-  return client.Call(api::kPostEvict, body);
+  auto response = client.Call(api::kPostEvict, body);
+  SOTTO_RETURN_IF_ERROR(api::ExplainOldDaemon(response.status()));
+  return response;
 }
 
 // Asks again until every live member has stored the eviction, or the time is up. It repeats the
@@ -130,9 +132,8 @@ api::Response<api::Eviction> AwaitMembers(Context& context, const ApiClient& cli
         stage >= (round < 2 ? EvictionStage::kDone : EvictionStage::kEarlierRelease);
     if (is_done || !pause.Sleep(kCheckEveryS)) break;
     const int64_t uncovered_ms = flags.access_removed ? 0 : envelope.data.uncovered_unix_ms;
-    bool can_check = true;
     auto again = uncovered_ms != 0
-                     ? Order(client, flags, &can_check, uncovered_ms)
+                     ? Order(client, flags, uncovered_ms)
                      : client.Call(api::kPostEvict, {.name = flags.name, .check = true});
     if (again.ok()) envelope = *std::move(again);
   }
@@ -176,8 +177,7 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const api::Evicti
   }
 }
 
-Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& data,
-                               bool is_automatic) {
+Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& data) {
   const std::vector<std::string>& unheard = data.unheard;
   Complaint complaint{
       kExitPartial,
@@ -199,10 +199,8 @@ Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& dat
     return complaint.Add("do", "run `sotto evict " + flags.name + " --forgotten` again");
   }
   std::string state = "The eviction is recorded";
-  if (is_automatic) {
-    state += flags.keep_key ? ". The members finish it without this command"
-                            : ". The members finish it and change the key without this command";
-  }
+  state += flags.keep_key ? ". The members finish it without this command"
+                          : ". The members finish it and change the key without this command";
   complaint.Add("state", state);
   return complaint.Add("do", "run `sotto status` on those members");
 }
@@ -263,11 +261,10 @@ absl::StatusOr<int> RunEvict(Context& context, const EvictFlags& flags) {
     if (!context.Confirm(question.text)) return context.Fail(context.NotConfirmed());
   }
   client.set_timeout_s(std::max(kCallTimeoutS, context.TimeoutOr(0)));
-  bool can_check = false;
-  SOTTO_ASSIGN_OR_RETURN(auto envelope, Order(client, flags, &can_check));
+  SOTTO_ASSIGN_OR_RETURN(auto envelope, Order(client, flags));
   const api::Warnings warnings = envelope.data.warnings;
   cost.Print(warnings);
-  if (can_check) envelope = AwaitMembers(context, client, flags, envelope);
+  envelope = AwaitMembers(context, client, flags, envelope);
   if (!warnings.empty()) envelope.json.at("data").as_object()["warnings"] = api::ToJson(warnings);
   envelope.json.at("data").as_object()["changed"] = true;  // a repeat also signs a new entry
   const api::Eviction& data = envelope.data;
@@ -281,7 +278,7 @@ absl::StatusOr<int> RunEvict(Context& context, const EvictFlags& flags) {
                     " confirmed it.");
   if (!flags.access_removed) NoteWhatIsLeft(context, flags.name, data);
   const EvictionStage stage = JudgeEviction(data).stage;
-  const bool may_rotate = !flags.keep_key && (!can_check || stage > EvictionStage::kSpreading);
+  const bool may_rotate = !flags.keep_key && stage > EvictionStage::kSpreading;
   if (exit == kExitOk && may_rotate && flags.access_removed) {
     exit = CheckKeyCanChange(context, client);
   }
@@ -290,7 +287,7 @@ absl::StatusOr<int> RunEvict(Context& context, const EvictFlags& flags) {
     exit = CheckAccessIsGone(context, client, flags.name);
   }
   if (stage == EvictionStage::kDone) return exit;
-  const int partial = context.Fail(UnconfirmedComplaint(flags, data, can_check));
+  const int partial = context.Fail(UnconfirmedComplaint(flags, data));
   return exit == kExitOk ? partial : exit;
 }
 

@@ -267,10 +267,6 @@ absl::StatusOr<int> FollowTopic(Context& context, const TopicFlags& flags) {
     SOTTO_RETURN_IF_ERROR(parsed);
     if (status.ok() && has_timed_out()) SOTTO_RETURN_IF_ERROR(printer.StatusAtTimeout());
     if (status.ok()) return kExitOk;
-    if (flags.prefix && ErrorCode(status) == codes::kApiBadRequest) {
-      return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-                        "the running sottod is too old: prefix subscriptions need 0.4.0 or later");
-    }
     if (flags.end_with_daemon || !MayPass(status)) return api::ExplainOldDaemon(status);
     if (is_open) {
       lost = std::chrono::steady_clock::now();

@@ -136,7 +136,7 @@ Standing Judge(const api::Status& data, const api::KeyStatus& keys, const WaitFl
   if (flags.key_agreed && !KeyAgreed(data, keys)) {
     standing.missing.push_back("every live member to use the active key");
   }
-  if (flags.ready && !api::IsReady(data)) {
+  if (flags.ready && data.ready != true) {
     standing.missing.push_back("this node to be ready");
     if (!data.not_ready_reason.empty()) standing.text += ", " + data.not_ready_reason;
     standing.faults = FaultsOf(data);
@@ -147,7 +147,7 @@ Standing Judge(const api::Status& data, const api::KeyStatus& keys, const WaitFl
     standing.faults = FaultsOf(data);
     if (health != "healthy") {
       standing.missing.push_back("this node to be HEALTHY");
-    } else if (!api::IsReady(data) || IsSeekingContacts(data)) {
+    } else if (data.ready != true || IsSeekingContacts(data)) {
       standing.missing.push_back("this node to join another member");
     }
   }
@@ -246,6 +246,8 @@ absl::StatusOr<int> RunWait(Context& context, WaitFlags flags) {
     client.set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
     auto envelope = client.Call(api::kGetStatus);
     absl::Status failed = envelope.status();
+    if (failed.ok() && (flags.ready || flags.healthy))
+      failed = api::CheckHasVerdicts(envelope->data);
     if (failed.ok() && flags.views_agree) {
       views.Improve(client, std::max(timeout_s - elapsed(), 0.05), &*envelope);
     }

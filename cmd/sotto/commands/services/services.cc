@@ -360,11 +360,6 @@ void AwaitCheckResults(Context& context, api::Response<Data>& response,
 int ChangeHost(Context& context, bool drains, const char* done) {
   const auto start = std::chrono::steady_clock::now();
   auto response = CallStateRoute(context, drains ? api::kPostHostDrain : api::kPostHostUndrain);
-  if (ErrorCode(response.status()) == codes::kDaemonTooOld) {
-    return context.Fail(CodedError(
-        absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-        "the running sottod is too old: --all needs 0.3.0 or later. Name each instance instead"));
-  }
   if (!response.ok()) return context.Fail(response.status());
   if (!drains) AwaitCheckResults(context, *response, response->data, start);
   std::vector<std::string> ids;

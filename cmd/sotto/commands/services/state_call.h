@@ -1,4 +1,4 @@
-// Calls the daemon's routes for state and services, which older releases do not have.
+// Calls the daemon's routes for state and services.
 //
 // Threads: none. Errors: those of ApiClient, and DAEMON_TOO_OLD.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_SERVICES_STATE_CALL_H_

@@ -2,7 +2,6 @@
 #include <cmath>
 #include <memory>
 #include <ostream>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -56,7 +55,6 @@ absl::StatusOr<int64_t> ValidSeconds(const InviteFlags& flags) {
   return InviteUsage("--valid: expected a duration above 0 and at most 7d, or 36500d with --group");
 }
 
-// Sends the newer fields only when they are used, so that an older daemon accepts the rest.
 absl::StatusOr<api::InviteRequest> BodyOf(const InviteFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const int64_t valid_s, ValidSeconds(flags));
   api::InviteRequest body{
@@ -165,32 +163,17 @@ absl::StatusOr<int> Revoke(Context& context, const ApiClient& client, const std:
   return ExitOfRevocation(context, envelope.data.unconfirmed, exit);
 }
 
-// A daemon up to 0.3.0 confirms one token at a time. Releases before 0.2.0 have no groups.
-absl::StatusOr<std::vector<std::string>> ConfirmEachGroupToken(const ApiClient& client) {
-  const auto tokens = client.Call(api::kGetTokens);
-  const std::string code = ErrorCode(tokens.status());
-  if (code == codes::kApiUnknownCall) return api::Strings();
-  if (!tokens.ok()) return tokens.status();
-  std::set<std::string> issuers;
-  for (const api::Token& row : tokens->data) {
-    if (row.state != "revoked" || row.group.empty()) continue;
-    SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostTokenRevoke, {.id = row.id}));
-    issuers.insert(envelope.data.unconfirmed.begin(), envelope.data.unconfirmed.end());
-  }
-  return std::vector<std::string>(issuers.begin(), issuers.end());
-}
-
 absl::StatusOr<int> RevokeAll(Context& context, const ApiClient& client) {
   SOTTO_ASSIGN_OR_RETURN(auto envelope, client.Call(api::kPostInviteEnd));
-  const auto& reported = envelope.data.unconfirmed;
-  const auto issuers = reported ? *reported : ConfirmEachGroupToken(client);
-  const bool is_confirmed = issuers.ok() && issuers->empty();
+  const api::Strings issuers =
+      envelope.data.unconfirmed.value_or(api::Strings{"the other issuers"});
+  const bool is_confirmed = issuers.empty();
   if (!is_confirmed) envelope.json.as_object()["complete"] = false;
   const int exit =
       PrintDone(context, envelope,
                 "Revoked " + Plural(envelope.data.ended, "join token") +
                     (is_confirmed ? ". No token from this host is valid any more." : "."));
-  return ExitOfRevocation(context, issuers.value_or(api::Strings{"the other issuers"}), exit);
+  return ExitOfRevocation(context, issuers, exit);
 }
 
 absl::Status CheckRuleFlags(const InviteFlags& flags) {

@@ -103,9 +103,7 @@ readinessProbe:
 {{/* Takes the same arguments as sotto.pod. extraEnv is first, so that a setting can use $(NAME). */}}
 {{- define "sotto.env" -}}
 {{- $root := first . -}}
-{{- /* In release 0.2.0, [::] serves only IPv6. */ -}}
-{{- $any := hasPrefix "0.2." (toString $root.Values.image.tag) | ternary "0.0.0.0" "[::]" -}}
-{{- $variables := dict "SOTTO_HTTP__BIND" (print $any ":7951") -}}
+{{- $variables := dict "SOTTO_HTTP__BIND" "[::]:7951" -}}
 {{- if ((last .).webUi).enabled }}
   {{- $_ := set $variables "SOTTO_ADMIN__VIEW_SOCKET" "/run/sotto-view/api/view.sock" }}
 {{- end }}
