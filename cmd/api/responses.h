@@ -259,9 +259,9 @@ struct Status {
   std::optional<NodeCertificate> certificate;
   std::vector<Refusal> refusals;
   std::vector<Handler> handlers;
-  std::optional<bool> ready;  // clients call IsReady, because older daemons omit it
+  std::optional<bool> ready;
   std::string not_ready_reason;
-  // Of the whole cluster. Clients call FindingsIn, because older daemons omit it.
+  // Of the whole cluster. CheckHasVerdicts tests that this and `ready` are present.
   std::optional<std::vector<Finding>> findings;
   bool embedded = false;
   static const Type& Describe();
@@ -372,7 +372,7 @@ struct Left {
 
 struct Forgotten {
   std::string name;
-  bool announced = false;  // false: a member runs 0.2.0 or earlier, and may still count the host
+  bool announced = false;  // false: a member did not confirm it, and may still count the host
   static const Type& Describe();
 };
 
@@ -475,7 +475,7 @@ struct KeyHolder {
   bool answered = false;              // it has just reported its keys
   std::optional<uint64_t> key_drops;  // frames that it dropped because of a key, since it started
   std::optional<Strings> keks;        // the ids of its loaded KEKs, if it answered
-  std::optional<bool> has_schedule = {};  // nothing: no answer, or a release before 0.6.0
+  std::optional<bool> has_schedule = {};  // nothing: the member did not report it
   static const Type& Describe();
 };
 
@@ -514,7 +514,7 @@ struct KeyStatus {
   Error blocked;
   Error remark;  // a warning to read before the key is changed
   bool key_agreed = false;
-  std::optional<KeySecurity> security;         // absent in earlier releases
+  std::optional<KeySecurity> security;         // every supported daemon sends it
   std::vector<Error> notes = {};               // about the Systems row
   Error obstacle = {};                         // what would refuse the command in `dry_run`
   std::optional<Strings> would_lock_out = {};  // the hosts that are down and need an old key
@@ -576,7 +576,7 @@ struct Certificate {
   std::string not_after;
   int64_t valid_s = 0;
   std::string sha256;
-  std::string expiry;  // clients call ExpiryOf, because older daemons omit it
+  std::string expiry;
   static const Type& Describe();
 };
 
@@ -689,7 +689,7 @@ struct TokenRevoked {
 
 struct InvitationsEnded {
   uint64_t ended = 0;
-  std::optional<Strings> unconfirmed;  // issuers; absent up to 0.3.0
+  std::optional<Strings> unconfirmed;  // issuers
   static const Type& Describe();
 };
 

@@ -124,7 +124,7 @@ struct VipNotice {
   bool can_grant = false;      // a majority of the voters can store a new grant
   bool has_successor = false;  // a standby can get the lock, and keep it without this node
   double round_trip_s = 0;     // to the farthest voter or standby
-  std::string conflict;        // the first reason in `conflicts`; sottod 0.5.0 sends only this
+  std::string conflict;        // the first reason in `conflicts`
   std::vector<VipConflict> conflicts{};
   static const Type& Describe();
 };
@@ -142,7 +142,7 @@ struct VipStatus {
   Strings standbys;
   Strings faults;        // "MEMBER: PROBLEM"
   bool complete = true;  // false if some members may compete without reporting it
-  Strings addresses{};   // as in VipReport; candidates up to 0.4.0 report none
+  Strings addresses{};   // as in VipReport
   static const Type& Describe();
 };
 
