@@ -284,6 +284,7 @@ std::vector<std::string> Issuer::IssuedNames() const {
        file.increment(error)) {
     if (file->path().extension() == ".crt") names.push_back(file->path().stem());
   }
+  if (error) return {};  // a complete list has at least "ca"
   std::ranges::sort(names);
   return names;
 }

@@ -1,6 +1,7 @@
 #include "cmd/agent/eviction/late_admissions.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/enroll/group_tokens.h"
@@ -9,9 +10,24 @@
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/findings/daemon.h"
 #include "crypto/pki/removal.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/file_rules.h"
 
 namespace sotto {
+namespace {
+
+bool MaySucceedLater(const absl::Status& read) {
+  return !read.ok() && ErrorCode(read) != codes::kFileMissing;
+}
+
+// A replacement also revokes an admission, but only a removal entry changes the key.
+bool IsRemoved(const ClusterRecord& record, const std::string& name, int64_t admitted_ms) {
+  const std::optional<Removal> removal = FindRemoval(record, name);
+  return removal && std::min(removal->until_ms, record.evictions().UntilMs(name)) >= admitted_ms;
+}
+
+}  // namespace
 
 std::string LateAdmissions::Inputs() const {
   const TrustStoreRef trust = env_.Trust();
@@ -34,11 +50,17 @@ std::vector<LateAdmissions::LateHost> LateAdmissions::FindLateHosts(const Issuer
     hosts->push_back({name, mark.token, AdmittedMs(*certificate)});
   };
   // A host has the cluster key from its admission on, even if it never becomes a member.
-  if (std::exchange(scanned_for_, revocations) != revocations) {
+  if (scanned_for_ != revocations) {
     issued_.clear();
-    for (const std::string& name : issuer.IssuedNames()) {
-      add_if_late(name, issuer.LastIssued(name), &issued_);
+    const std::vector<std::string> names = issuer.IssuedNames();
+    bool is_complete = !names.empty();
+    for (const std::string& name : names) {
+      const absl::StatusOr<std::string> pem =
+          ReadPlainFile(absl::StrCat(AuthorityFolderIn(context_.state_dir), "/", name, ".crt"));
+      if (pem.ok()) add_if_late(name, Certificate::FromPem(*pem).value_or(nullptr), &issued_);
+      if (MaySucceedLater(pem.status())) is_complete = false;
     }
+    scanned_for_ = is_complete ? revocations : Revocations();
   }
   std::vector<LateHost> hosts = issued_;
   for (const auto& [name, used] : env_.MemberCertificates()) add_if_late(name, used, &hosts);
@@ -62,8 +84,15 @@ absl::StatusOr<std::string> LateAdmissions::SignLines(const Issuer& issuer,
 absl::Status LateAdmissions::Evict(const Issuer& issuer, const ClusterRecord& record,
                                    const LateHost& host) {
   SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignLines(issuer, record, host));
-  if (env_.AdmittedMsOf(host.name) > host.admitted_ms) {
-    // A later host has the name. It must be neither forgotten nor announced as evicted.
+  const Evictions& evictions = record.evictions();
+  const int64_t revoked_ms =
+      std::max(evictions.UntilMs(host.name), SupersededUntilMs(record, host.name));
+  if (evictions.size() >= Evictions::kMax && evictions.UntilMs(host.name) == 0) {
+    return CodedError(absl::StatusCode::kResourceExhausted, codes::kEvictionsFull,
+                      "the cluster's list of evicted hosts is full");
+  }
+  if (revoked_ms >= host.admitted_ms || env_.AdmittedMsOf(host.name) > host.admitted_ms) {
+    // A later host may have the name. It must be neither forgotten nor announced as evicted.
     SOTTO_RETURN_IF_ERROR(PublishLines(env_, lines));
   } else {
     SOTTO_RETURN_IF_ERROR(evictor_.Evict({.name = host.name, .line = lines}).status());
@@ -77,19 +106,20 @@ bool LateAdmissions::Step() {
   const std::string inputs = Inputs();
   std::vector<HealthNote> failures;
   const absl::StatusOr<Issuer> issuer = context_.OpenIssuer();
+  bool has_read_all = !MaySucceedLater(issuer.status());
   if (issuer.ok() && !context_.is_evicted()) {
     const TrustStoreRef trust = env_.Trust();
     const ClusterRecord& record = trust->record();
     for (const LateHost& host : FindLateHosts(*issuer, record)) {
-      const int64_t revoked_ms =
-          std::max(record.evictions().UntilMs(host.name), SupersededUntilMs(record, host.name));
-      if (host.admitted_ms <= revoked_ms || host.name == context_.name) continue;
+      if (IsRemoved(record, host.name, host.admitted_ms) || host.name == context_.name) continue;
       const absl::Status evicted = Evict(*issuer, record, host);
       if (evicted.ok()) return true;
       failures = {findings::kLateHostNotEvicted.Note(host.name, evicted.message())};
     }
+    has_read_all = scanned_for_ == TokenRevocationTimes(record);
   }
-  inputs_ = failures.empty() ? inputs : "";
+  // Unfinished work is due again at the next tick.
+  inputs_ = has_read_all && failures.empty() ? inputs : "";
   const MutexLock lock(mutex_);
   failures_ = std::move(failures);
   return false;

@@ -146,6 +146,47 @@ TEST_F(LateAdmission, SparesALaterHostWithTheSameName) {
   EXPECT_EQ(FindUnhealed(world_), "");
 }
 
+TEST_F(LateAdmission, ChangesTheKeyOnceIfTheOtherSideReplacedTheHost) {
+  RevokeInPartition();
+  Host& thief = Join(cut_off_, *token_, "web-3");
+  thief.node = nullptr;
+  Token* const invitation = Invite(world_, first_, {.name = "web-3", .host_group = "web"});
+  ASSERT_NE(invitation, nullptr);
+  const Host& invited = Join(first_, *invitation, "web-3");
+  ASSERT_GE(first_.node->record().evictions().UntilMs("web-3"), thief.admitted_ms);
+  EndPartition();
+  const auto key = first_.node->ring().sealing()->id();
+  EXPECT_FALSE(thief.had.contains(key));
+  EXPECT_THAT(RekeyOrders(first_.node->record()), SizeIs(1));
+  EXPECT_THAT(world_.result.history, HasSubstr("evicted the host that joined as web-3"));
+  cut_off_.node = nullptr;
+  StartHost(world_, cut_off_);
+  world_.Wait(60'000);
+  EXPECT_EQ(invited.node->ring().sealing()->id(), key);
+  EXPECT_TRUE(cut_off_.node->SeesAlive(invited));
+  EXPECT_EQ(FindUnhealed(world_), "");
+}
+
+class LateAdmissionWithUnreadableFile : public LateAdmission,
+                                        public ::testing::WithParamInterface<const char*> {};
+
+TEST_P(LateAdmissionWithUnreadableFile, IsEvictedOnceTheFileIsReadable) {
+  RevokeInPartition();
+  ASSERT_EQ(TryToken(world_, cut_off_, *token_, "hidden", 1), "admitted");
+  const std::string file = AuthorityFolderIn(cut_off_.directory) + "/" + GetParam();
+  std::filesystem::rename(file, file + ".aside");
+  std::filesystem::create_directory(file);
+  EndPartition();
+  ASSERT_THAT(Removals(first_.node->record()), IsEmpty());
+  std::filesystem::remove(file);
+  std::filesystem::rename(file + ".aside", file);
+  world_.Wait(10'000);
+  EXPECT_TRUE(FindRemoval(first_.node->record(), "hidden").has_value());
+}
+
+INSTANTIATE_TEST_SUITE_P(Files, LateAdmissionWithUnreadableFile,
+                         ::testing::Values("ca.key", "hidden.crt"));
+
 TEST_F(LateAdmission, SparesAKnownHostThatAFastClockAdmitted) {
   cut_off_.clock_offset_ms = 600'000;
   const Host& early = Join(cut_off_, *token_, "early");
