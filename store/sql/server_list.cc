@@ -67,6 +67,22 @@ std::vector<std::string_view> WishesOf(const StoreUrl& url, size_t places) {
   return {"any"};
 }
 
+bool IsSameHost(const ServerPlace& one, const ServerPlace& other) {
+  return one.host == other.host && one.port == other.port;
+}
+
+// A MySQL server can delay its greeting for seconds, to look up the client's name. All addresses of
+// a MySQL host therefore use one share of the time, and the first may use all of it.
+bool StartsShare(const StoreUrl& url, const std::vector<ServerPlace>& places, size_t i) {
+  return i == 0 || url.dialect != SqlDialect::kMysql || !IsSameHost(places[i - 1], places[i]);
+}
+
+size_t SharesFrom(const StoreUrl& url, const std::vector<ServerPlace>& places, size_t first) {
+  size_t shares = 0;
+  for (size_t i = first; i < places.size(); ++i) shares += StartsShare(url, places, i) ? 1 : 0;
+  return shares;
+}
+
 }  // namespace
 
 HandshakeDeadline::HandshakeDeadline(const StoreUrl& url, SqlTime deadline)
@@ -98,13 +114,19 @@ Connection ServerList::Connect(const StoreUrl& url, SqlTime deadline,
   if (const auto avoided = std::ranges::find(places, avoided_); avoided != places.end()) {
     std::rotate(places.begin(), avoided + 1, places.end());
   }
+  const bool is_one_mysql_host =
+      url.dialect == SqlDialect::kMysql && SharesFrom(url, places, 0) == 1;
   absl::Status first, rejected_login;
   for (size_t wish = 0; wish < wishes.size(); ++wish) {
-    const size_t wishes_after = wishes.size() - wish - 1;
+    const size_t wishes_after = is_one_mysql_host ? 0 : wishes.size() - wish - 1;
     const bool wants_primary = wishes[wish] == "read-write" || wishes[wish] == "primary";
     std::vector<ServerPlace> refused;  // they answered, but not as it was wished
+    SqlTime::duration reserved{};      // for the later shares
     for (size_t i = 0; i < places.size(); ++i) {
-      SqlTime until = Share(deadline, places.size() - i + wishes_after);
+      if (StartsShare(url, places, i)) {
+        reserved = deadline - Share(deadline, SharesFrom(url, places, i) + wishes_after);
+      }
+      SqlTime until = deadline - reserved;
       if (url.connect_timeout.count() > 0) {
         until = std::min(until, Clock::now() + url.connect_timeout);
       }
@@ -122,8 +144,7 @@ Connection ServerList::Connect(const StoreUrl& url, SqlTime deadline,
             std::max(Clock::now() - (has_answered ? begun : until), Clock::duration::zero());
       }
       // A server often listens on only one of its host's addresses.
-      const bool is_first_host =
-          places[i].host == places[0].host && places[i].port == places[0].port;
+      const bool is_first_host = IsSameHost(places[i], places[0]);
       if (first.ok() ||
           (is_first_host && IsServerDown(first) && !IsServerDown(connection.status()))) {
         first = connection.status();

@@ -117,5 +117,18 @@ TEST_F(Servers, ASilentOneLeavesTimeForTheOthers) {
   EXPECT_LE(shares_[0], seconds(1));
 }
 
+// A repeated host gives the same places as a name with two addresses.
+TEST_F(Servers, TheAddressesOfAMysqlHostUseOneShare) {
+  kinds_ = {{1, Kind::kGone}, {2, Kind::kGone}};
+  Connect("mysql://me@127.0.0.1:1,127.0.0.1:1/app");
+  ASSERT_EQ(shares_.size(), 2u);
+  EXPECT_GT(shares_[0], seconds(6));
+  shares_.clear();
+  Connect("mysql://me@127.0.0.1:1,127.0.0.1:1,127.0.0.1:2/app");
+  ASSERT_EQ(shares_.size(), 3u);
+  EXPECT_GT(shares_[0], seconds(2));
+  EXPECT_LT(shares_[1], seconds(3));
+}
+
 }  // namespace
 }  // namespace sotto
