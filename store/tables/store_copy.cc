@@ -28,6 +28,7 @@ using absl::StatusCode;
 
 constexpr size_t kMovedToBytesMax = 512;  // the column's
 constexpr std::string_view kAction = "store copy";
+constexpr std::string_view kSourcePrefix = "from ";  // of the detail in the target's history
 constexpr std::string_view kMoveColumns[] = {"ClusterName", "MovedTo", "MovedAt", "Actor"};
 
 // What one store holds of the cluster.
@@ -330,7 +331,7 @@ absl::Status Copy::Finish() {
         if (gone.changed == 0) return absl::OkStatus();
         // That note describes the source's Systems table.
         SOTTO_RETURN_IF_ERROR(DeleteNoteRow(target, params_.cluster, kSharedRowNote));
-        return Note(target, absl::StrCat("from ", source_.display_url()));
+        return Note(target, std::string(kSourcePrefix) + source_.display_url());
       },
       params_.deadline);
 }
@@ -363,6 +364,11 @@ absl::StatusOr<StoreCopyReport> Copy::Run() {
 absl::StatusOr<StoreCopyReport> CopyStore(Database& source, Database& target,
                                           const StoreCopyParams& params) {
   return Copy(source, target, params).Run();
+}
+
+std::optional<std::string> CopySourceOf(std::string_view action, std::string_view detail) {
+  if (action != kAction || !detail.starts_with(kSourcePrefix)) return std::nullopt;
+  return std::string(detail.substr(kSourcePrefix.size()));
 }
 
 }  // namespace sotto

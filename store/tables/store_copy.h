@@ -27,6 +27,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -60,6 +61,10 @@ struct StoreCopyReport {
 // way each time.
 absl::StatusOr<StoreCopyReport> CopyStore(Database& source, Database& target,
                                           const StoreCopyParams& params);
+
+// The source's display URL, if this row of the key history is the one that CopyStore adds to the
+// target.
+std::optional<std::string> CopySourceOf(std::string_view action, std::string_view detail);
 
 }  // namespace sotto
 
