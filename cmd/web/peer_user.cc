@@ -65,11 +65,10 @@ bool StandsForUnmappedUsers(uid_t user) {
 
 absl::StatusOr<uid_t> PeerUser(int connection) {
   const Descriptor kernel(socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
-  if (!kernel.ok()) {
-    return absl::ErrnoToStatus(errno,
-                               "it cannot open a netlink socket, for which RestrictAddressFamilies "
-                               "in its systemd unit must list AF_NETLINK");
+  if (!kernel.ok() && errno == EAFNOSUPPORT) {
+    return absl::FailedPreconditionError("its systemd unit does not allow AF_NETLINK");
   }
+  if (!kernel.ok()) return absl::ErrnoToStatus(errno, "it cannot open a netlink socket");
   const std::optional<Endpoint> client = PeerEndpoint(connection);
   const std::optional<Endpoint> server = LocalEndpoint(connection);
   if (!client || !server) return absl::NotFoundError("the connection is closed");

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <iostream>
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
@@ -44,6 +45,23 @@ AccessDenial UseDashboard(std::string reason) {
   return {std::move(reason), "To get a login link, run this on the node:", "sudo sotto dashboard"};
 }
 
+AccessDenial DenyUnknownUser(const absl::Status& why) {
+  std::string reason =
+      absl::StrCat("The web UI cannot tell which user has connected: ", why.message(), ".");
+  if (!absl::IsFailedPrecondition(why)) return UseDashboard(std::move(reason));
+  // The unit forbids netlink, so everybody is refused. The tarball's installer names the same step.
+  const AccessDenial denial{
+      std::move(reason), "To allow it, run this on the node as root:",
+      "sed -i '/^RestrictAddressFamilies=/s/$/ AF_NETLINK/' /etc/systemd/system/sotto-web.service "
+      "&& systemctl daemon-reload && systemctl restart sotto-web"};
+  static std::once_flag logged;
+  std::call_once(logged, [&denial] {
+    std::cerr << absl::StrCat("warning: ", denial.reason, " ", denial.advice, " ", denial.command,
+                              "\n");
+  });
+  return denial;
+}
+
 AccessDenial DenyUser(uid_t user, std::vector<gid_t> groups, const std::string& socket,
                       const std::vector<struct stat>& files) {
   const std::string name = UserName(user);
@@ -81,10 +99,7 @@ const std::vector<gid_t>& SocketReaders::CachedGroups(uid_t user) {
 }
 
 std::optional<AccessDenial> SocketReaders::Check(const absl::StatusOr<uid_t>& user) {
-  if (!user.ok()) {
-    return UseDashboard(absl::StrCat(
-        "The web UI cannot tell which user has connected: ", user.status().message(), "."));
-  }
+  if (!user.ok()) return DenyUnknownUser(user.status());
   if (*user == 0 || *user == geteuid()) return std::nullopt;
   const std::vector<gid_t>& groups = CachedGroups(*user);
   NoteSockets();

@@ -97,6 +97,16 @@ class Installer(unittest.TestCase):
         self.assertIn("overrides", output)
         self.assertNotIn("application socket", output)
 
+    def test_it_names_the_step_for_a_web_unit_without_netlink(self) -> None:
+        unit = "/etc/systemd/system/sotto-web.service"
+        self.addCleanup(self.host.run, f"rm {unit}")
+        output = self.host.run(f"mkdir -p /etc/systemd/system &&"
+                               f" echo RestrictAddressFamilies=AF_UNIX >{unit} && {INSTALL}")
+        step = output[output.index("sed -i"):output.index("Installed sotto")].strip()
+        self.assertIn("restart sotto-web", self.calls_of(step))
+        self.assertEqual(self.host.read(unit[1:]), "RestrictAddressFamilies=AF_UNIX AF_NETLINK\n")
+        self.assertNotIn("AF_NETLINK", self.host.run(INSTALL))
+
     def test_a_purge_keeps_the_node_and_its_log_rotation(self) -> None:
         self.leave_removed_package()
         self.host.run(INSTALL)

@@ -8,6 +8,7 @@ import re
 import signal
 import socket
 import subprocess
+import sys
 import unittest
 
 from fake_node import FakeNode
@@ -19,6 +20,20 @@ ROOT, SOTTO, ALICE, BOB, NO_ACCOUNT = 0, 61000, 61001, 61002, 61003
 VIEW_GROUP = 61100
 DATA_PATHS = ("/api/state", "/api/events", "/api/member?member=gw-1", "/api/history",
               "/api/timeline", "/api/stream")
+# Runs its arguments as systemd does if RestrictAddressFamilies lacks AF_NETLINK.
+WITHOUT_NETLINK = """
+import ctypes, errno, os, socket, struct, sys
+LOAD, IF_EQUAL, RETURN, ERROR, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7fff0000
+NUMBER, FIRST_ARGUMENT, SECCOMP = 0, 16, 22
+SOCKET = {"x86_64": 41, "aarch64": 198}[os.uname().machine]
+steps = [(LOAD, 0, 0, NUMBER), (IF_EQUAL, 0, 3, SOCKET),
+         (LOAD, 0, 0, FIRST_ARGUMENT), (IF_EQUAL, 0, 1, socket.AF_NETLINK),
+         (RETURN, 0, 0, ERROR | errno.EAFNOSUPPORT), (RETURN, 0, 0, ALLOW)]
+rules = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+header = struct.pack("HP", len(steps), ctypes.addressof(rules))
+assert ctypes.CDLL(None).prctl(SECCOMP, 2, header, 0, 0) == 0
+os.execv(sys.argv[1], sys.argv[1:])
+"""
 
 
 class LocalUsersCase(unittest.TestCase):
@@ -101,6 +116,14 @@ class Service(LocalUsersCase):
             self.assertEqual(self.get(BOB, path).status, 403, path)
         self.assertEqual(self.get(BOB, "/livez").status, 200)
         self.assertEqual(self.get(ALICE, "/api/state", {"Host": "other.test"}).status, 403)
+
+    def test_a_unit_without_netlink_is_named_with_its_repair(self):
+        self.start(wrapper=(sys.executable, "-c", WITHOUT_NETLINK))
+        step = "sed -i .*AF_NETLINK.*systemctl restart sotto-web"
+        page = self.get(ROOT, "/")
+        self.assertEqual(page.status, 403)
+        self.assertRegex(page.read().decode(), step)
+        self.wait_for_log(step)
 
     def test_ipv6_clients_are_identified(self):
         for bind, client in (("[::1]", "::1"), ("127.0.0.1", "::ffff:127.0.0.1")):
