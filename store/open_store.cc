@@ -217,7 +217,7 @@ absl::Status CheckStore(Database& database, bool create) {
   if (create && !IsNotAllowed(status)) return status;
   const std::optional<TableAdvice> other = FindOtherSystemsTables(database);
   if (!other) return status;
-  return CodedError(absl::StatusCode::kNotFound, codes::kDbTableMissing,
+  return CodedError(status.code(), ErrorCode(status),
                     absl::StrCat(status.message(), "; ", other->Text()));
 }
 

@@ -217,8 +217,14 @@ void UseSingleKey(const KeyStartup& start, ClusterKeyRef key, FirstKeys* keys) {
 
 // For a database role that may not use the key table.
 absl::Status StartWithRowAlone(const KeyStartup& start, const absl::Status& why, FirstKeys* keys) {
-  SOTTO_ASSIGN_OR_RETURN(StoredKey key, KeyOfSystems(start, *keys));
-  UseSingleKey(start, std::move(key.key), keys);
+  absl::StatusOr<StoredKey> key = KeyOfSystems(start, *keys);
+  // `why` says why Systems was not created. The code stays, because a member may repair the table.
+  if (ErrorCode(key.status()) == codes::kDbTableMissing) {
+    return CodedError(key.status().code(), codes::kDbTableMissing,
+                      absl::StrCat("the Systems table is missing: ", Describe(why)));
+  }
+  SOTTO_RETURN_IF_ERROR(key.status());
+  UseSingleKey(start, std::move(key->key), keys);
   start.log(StatusRecord(LogLevel::kWarn, "no_key_table", why));
   return absl::OkStatus();
 }
