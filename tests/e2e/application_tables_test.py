@@ -204,6 +204,57 @@ class PostgresTest(ServerCase):
         self.start_replica("r1")
         self.check_cluster("chat", "r1")
 
+    def set_server_path(self, path):
+        self.sql(f"ALTER SYSTEM SET search_path = {path}; SELECT pg_reload_conf()")
+        expected = '"$user", public' if path == "DEFAULT" else path
+        wait_for("the server has the path", lambda: self.sql("SHOW search_path") == expected)
+
+    def test_no_table_is_hidden_on_the_servers_search_path(self):
+        self.add_application("chat", is_granted=False)
+        self.addCleanup(self.set_server_path, "DEFAULT")
+        self.set_server_path("public, chat")
+        reason = "would hide chat.systems from the roles with default settings"
+        self.assertIn(reason, self.cluster.execute(*self.replica_command("r1")).stderr)
+        self.set_path("public")
+        with self.assertRaisesRegex(Failure, reason):
+            self.sql(self.schema_sql())
+        self.assertEqual(self.tables(), ["chat"])
+
+    def test_a_role_that_finds_an_earlier_table_is_no_obstacle(self):
+        self.add_application("chat")
+        self.add_application("legacy")
+        self.set_path("chat, public, legacy", role="app")
+        with self.assertRaisesRegex(Failure, "or change the search path of the role app"):
+            self.sql(self.schema_sql())
+        self.sql("GRANT USAGE ON SCHEMA chat TO app")
+        self.init()
+        self.assertEqual(self.tables(), ["chat", "legacy", "public"])
+
+    def test_another_clusters_schema_is_no_obstacle(self):
+        self.sql("CREATE SCHEMA a AUTHORIZATION sotto; CREATE SCHEMA b AUTHORIZATION sotto")
+        self.set_path("b, a", role="app")
+        self.set_path("a")
+        self.sql(f"{self.schema_sql()} CREATE TABLE a.Posts (Id INTEGER)")
+        self.set_path("b")
+        with self.assertRaisesRegex(Failure, "would hide a.systems"):
+            self.sql(self.schema_sql())
+        self.sql(f"DROP TABLE a.Posts; INSERT INTO a.Systems VALUES ('{SHARED}', '{self.key}')")
+        self.init()
+        self.assertEqual(self.tables() + self.tables("clusterkeys"), ["a", "b"] * 2)
+        self.assertNotIn("which hides", self.doctor()["text"])
+
+    def test_a_refused_creation_keeps_its_code(self):
+        self.add_application("chat")
+        self.sql("CREATE SCHEMA closed; GRANT USAGE ON SCHEMA closed TO sotto")
+        self.set_path("closed")
+        self.cluster.init("a")
+        source = f"sqlite:{next(self.cluster.home('a').rglob('sotto.db'))}"
+        with self.assertRaisesRegex(Failure, "(?s)DB_PERMISSION.*chat.systems"):
+            self.cluster.local("a", "store", "copy", "--cluster", "edge", "--to", self.url,
+                               "--from", source)
+        refusal = self.cluster.execute(*self.replica_command("r1"))
+        self.assertRegex(refusal.stderr, "DB_PERMISSION.*chat.systems")
+
     def test_the_schema_sql_follows_the_roles_search_path(self):
         self.add_application("chat", is_granted=False)
         self.sql("CREATE SCHEMA sotto; CREATE SCHEMA admin; ALTER DATABASE app SET search_path = x")
