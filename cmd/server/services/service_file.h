@@ -5,11 +5,9 @@
 //   restart 6f1c... 5120     the kernel's boot id and the uptime in seconds; otherwise "running"
 //   api serving ok 0 {...}   source, drain flag, health, milliseconds left of a TTL, definition
 //
-// The first line ends in " drained" while the whole host is drained. 0.2.0 ignores that flag.
-// The definition of an application's instance has the field "owner", which 0.2.0 ignores.
-// Release 0.2.0 rejects the whole file for a name that it does not accept. Such a line is therefore
-// wrapped in that of a configured instance, which that release drops as no longer configured.
-// The ids that the operator has drained are in a line of the same kind.
+// The first line ends in " drained" while the whole host is drained. The definition of an
+// application's instance has the field "owner". The ids that the operator has drained are in a line
+// that has the form of a configured instance.
 //
 // Threads: as RecoverableFile. Errors: STATE_UNWRITABLE.
 #ifndef SOTTO_CMD_SERVER_SERVICES_SERVICE_FILE_H_
