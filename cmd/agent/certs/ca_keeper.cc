@@ -364,7 +364,7 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
 absl::StatusOr<CaRecovery> CaKeeper::Recovery() {
   const MutexLock work(work_mutex_);
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, context_.RequireIssuer());
-  const PemPair& ca = issuer.authority();
+  const PemPair ca = issuer.authority();
   return CaRecovery{
       CaFingerprint(*issuer.credentials()->certificate()),
       ConcatSecret({internal::BytesOf(ca.certificate_pem), internal::BytesOf(ca.key_pem)})};

@@ -18,6 +18,7 @@
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/vouching.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -151,15 +152,21 @@ AuthorityLock::AuthorityLock(const std::string& folder)
   }
 }
 
-Issuer::Issuer(std::string folder, PemPair authority)
-    : folder_(std::move(folder)), authority_(std::move(authority)) {}
+Issuer::Issuer(std::string folder, const PemPair& authority)
+    : folder_(std::move(folder)),
+      certificate_pem_(authority.certificate_pem),
+      key_pem_(internal::BytesOf(authority.key_pem)) {}
+
+PemPair Issuer::authority() const {
+  return {certificate_pem_, WipedText(key_pem_.view().begin(), key_pem_.view().end())};
+}
 
 absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<uid_t> also_owner) {
   while (true) {
     const std::string stamp = FileStamp(CaKeyPathIn(state_dir));
-    SOTTO_ASSIGN_OR_RETURN(PemPair authority, ReadCaKeyFile(state_dir, also_owner));
-    Issuer issuer(AuthorityFolderIn(state_dir), std::move(authority));
-    if (std::string& certificate = issuer.authority_.certificate_pem; certificate.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(const PemPair authority, ReadCaKeyFile(state_dir, also_owner));
+    Issuer issuer(AuthorityFolderIn(state_dir), authority);
+    if (std::string& certificate = issuer.certificate_pem_; certificate.empty()) {
       SOTTO_ASSIGN_OR_RETURN(certificate, ReadPlainFile(CaCertificatePathIn(state_dir)));
     }
     if (FileStamp(CaKeyPathIn(state_dir)) != stamp) continue;  // the CA was replaced meanwhile
@@ -170,11 +177,10 @@ absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<
 
 absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::string_view ca_pem) {
   SOTTO_ASSIGN_OR_RETURN(Issuer issuer, Open(state_dir));
-  const auto pair =
-      Credentials::FromPem(issuer.authority_.certificate_pem, issuer.authority_.key_pem);
+  const auto pair = Credentials::FromPem(issuer.certificate_pem_, issuer.authority().key_pem);
   if (!pair.ok()) return WithContext(pair.status(), issuer.folder_);
   issuer.credentials_ = *pair;
-  SOTTO_RETURN_IF_ERROR(CheckTrustedAuthority(issuer.authority_.certificate_pem, ca_pem));
+  SOTTO_RETURN_IF_ERROR(CheckTrustedAuthority(issuer.certificate_pem_, ca_pem));
   return issuer;
 }
 
@@ -190,7 +196,7 @@ absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
                                             std::string_view request, std::string_view challenge,
                                             Admission admission, int64_t now_unix_ms) const {
   SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,
-                         Certificate::AllFromPem(authority_.certificate_pem));
+                         Certificate::AllFromPem(certificate_pem_));
   Evictions out;
   out.Add(RecordLinesFor(evicted_, member.name), member.cluster, authorities);
   admission.earliest_ms = PlanAdmissionMs(out.UntilMs(member.name), LastAdmittedMs(member.name),
@@ -209,7 +215,7 @@ absl::StatusOr<CertificateRef> Issuer::Renew(const CertificateIdentity& member,
   GroupMark mark = GroupMarkOf(present);
   if (!mark.group.empty() && !mark.is_limited) {
     SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,
-                           Certificate::AllFromPem(authority_.certificate_pem));
+                           Certificate::AllFromPem(certificate_pem_));
     ClusterRecord record;
     record.Merge(RecordLinesFor(evicted_, mark.group), member.cluster, authorities);
     mark.is_limited = HasGroupRule(record, mark.group);
@@ -225,14 +231,14 @@ absl::StatusOr<std::string> Issuer::Evict(const CertificateIdentity& member, int
 absl::StatusOr<std::string> Issuer::EvictUntil(const CertificateIdentity& member,
                                                int64_t until_ms) const {
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef pair,
-                         Credentials::FromPem(authority_.certificate_pem, authority_.key_pem));
+                         Credentials::FromPem(certificate_pem_, authority().key_pem));
   return SignEviction(*pair, member.cluster, member.name, until_ms);
 }
 
 absl::StatusOr<std::string> Issuer::SignEntry(const std::string& cluster,
                                               const RecordEntry& entry) const {
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef pair,
-                         Credentials::FromPem(authority_.certificate_pem, authority_.key_pem));
+                         Credentials::FromPem(certificate_pem_, authority().key_pem));
   return SignRecordEntry(*pair, cluster, entry);
 }
 
@@ -241,8 +247,7 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
                                                const Certificate* present,
                                                const Admission& admission, int64_t now) const {
   SOTTO_RETURN_IF_ERROR(CheckIssuedName(member.name));
-  SOTTO_ASSIGN_OR_RETURN(const CertificateRef above,
-                         Certificate::FromPem(authority_.certificate_pem));
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef above, Certificate::FromPem(certificate_pem_));
   if (above->not_after_unix_s() <= now) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertExpired,
                       "the CA certificate has expired, so the CA cannot sign certificates");
@@ -265,7 +270,7 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
   issue.not_before_unix_s = period.not_before_unix_s;
   issue.not_after_unix_s = period.not_after_unix_s;
   SOTTO_ASSIGN_OR_RETURN(const std::string pem,
-                         SignCertificateRequest(authority_, request, issue, challenge));
+                         SignCertificateRequest(authority(), request, issue, challenge));
   if (!admission.is_former_revoked) SOTTO_RETURN_IF_ERROR(SetFormerAside(folder_, member.name));
   SOTTO_RETURN_IF_ERROR(AtomicWrite(absl::StrCat(folder_, "/", member.name, ".crt"), pem, 0644));
   return Certificate::FromPem(pem);
@@ -298,8 +303,8 @@ absl::Status Issuer::Judge(const Certificate& certificate, const std::string& cl
   const std::string name = certificate.Identity().value_or(CertificateIdentity()).name;
   const std::string revoked = ReadPlainFile(folder_ + "/ca.crl").value_or("");
   SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust,
-                         TrustStore::Create(authority_.certificate_pem, revoked, cluster, 1,
-                                            nullptr, RecordLinesFor(evicted_, name)));
+                         TrustStore::Create(certificate_pem_, revoked, cluster, 1, nullptr,
+                                            RecordLinesFor(evicted_, name)));
   return trust->Verify(certificate, {}, CertificateRole::kNode, kAnyTime).status();
 }
 

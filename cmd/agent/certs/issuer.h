@@ -17,6 +17,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/secret_bytes.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/descriptor.h"
 
@@ -115,12 +116,13 @@ class Issuer {
   // Whether this CA's revocation list or an eviction revokes the certificate.
   bool IsRevoked(const Certificate& certificate, const std::string& cluster) const;
 
-  const PemPair& authority() const { return authority_; }
+  // A copy in ordinary memory. Do not keep it while you wait, or a core file may contain the key.
+  PemPair authority() const;
   // The parsed CA and key. Null unless OpenTrusted or Require opened this issuer.
   const CredentialsRef& credentials() const { return credentials_; }
 
  private:
-  Issuer(std::string folder, PemPair authority);
+  Issuer(std::string folder, const PemPair& authority);
   absl::StatusOr<CertificateRef> SignFor(const CertificateIdentity& member,
                                          std::string_view request, std::string_view challenge,
                                          const Certificate* present, const Admission& admission,
@@ -130,7 +132,8 @@ class Issuer {
 
   std::string folder_;
   std::string evicted_;  // the lines of the cluster record
-  PemPair authority_;
+  std::string certificate_pem_;
+  SecretBytes key_pem_;
   CredentialsRef credentials_;
 };
 
