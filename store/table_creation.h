@@ -31,6 +31,7 @@ absl::Status CheckMayCreateTables(Database& database);
 // PostgreSQL expressions. Their arguments are expressions too.
 //
 // A role whose configured search path has the schema `first` before `second`, or NULL.
+// The query must call the row of pg_class for the table in `second` by the name `c`.
 std::string RoleThatPrefersSql(std::string_view first, std::string_view second);
 // Why a new table in `schema` would harm another role, or NULL. `table` is in lower case.
 std::string HidingReasonSql(std::string_view schema, std::string_view table);

@@ -3,7 +3,8 @@
 // libpq's target_session_attrs decides where the URL has them. Where it does not, and there is a
 // choice, the first server that takes writes is taken, and where none does, the first that answers:
 // after a failover the list leads to the new primary. Each place has its share of the time that is
-// left, so that a silent one does not take that of those behind it.
+// left, so that a silent one does not take that of those behind it. The addresses of a MySQL host
+// use one share together.
 // The time that a server spends on answering is not charged to the others.
 // Host names are resolved for each connection, as in gossip/base/host_lookup.h. Unless the
 // deadline is strict, that time is not charged either.

@@ -111,7 +111,7 @@ class Issuer {
 
   // The last certificate that this issuer stored for the name, or null.
   CertificateRef LastIssued(const std::string& name) const;
-  // The names that LastIssued may have a certificate for, sorted.
+  // The names that LastIssued may have a certificate for, sorted. Empty after an error.
   std::vector<std::string> IssuedNames() const;
   // Whether this CA's revocation list or an eviction revokes the certificate.
   bool IsRevoked(const Certificate& certificate, const std::string& cluster) const;
