@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <utility>
 
-#include "cmd/agent/hosts/member_support.h"
 #include "cmd/agent/hosts/name_cursor.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/event.h"
@@ -156,9 +155,7 @@ void SharingWatch::NoteBoots(const NodeView& view) {
       programs_.erase(member.name);
       to_ask_.erase(member.name);
     }
-    if (is_file() && IsLiving(member.state) && HasRequiredCapabilities(member)) {
-      presumed_takers_.push_back(member.name);
-    }
+    if (is_file() && IsLiving(member.state)) presumed_takers_.push_back(member.name);
   }
 }
 

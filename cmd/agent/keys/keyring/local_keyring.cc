@@ -174,7 +174,7 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
   if (text.size() > kKeyClaimBytesMax) return std::nullopt;
   const std::vector<std::string> words =
       absl::StrSplit(absl::string_view(text.data(), text.size()), ' ');
-  if (words.size() < 10 || words[0] != kClaimVersion) return std::nullopt;
+  if (words.size() < 7 || words[0] != kClaimVersion) return std::nullopt;
   KeyClaim claim;
   if (!ParseKeyWord(words[1], &claim.held, &claim.held_id) ||
       !ParseKeyWord(words[2], &claim.sealing, &claim.sealing_id) ||
@@ -193,6 +193,8 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
     }
   }
   claim.takes_keys = words[6] == kTakesKeys;
+  // A member that cannot confirm the response to a leak must still not delay it.
+  if (words.size() < 10) return claim;
   if (!ParseNumber(std::string_view(words[7]), &claim.leak_digest) ||
       !ParseNumber(std::string_view(words[8]), &claim.stale_keys)) {
     return std::nullopt;

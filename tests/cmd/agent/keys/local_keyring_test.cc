@@ -497,6 +497,7 @@ TEST(KeyClaimTest, TheLongestOneFits) {
 TEST(KeyClaimTest, NothingElseIsOne) {
   const std::string start = "keys1 1:00000001 1:00000001 0 - -", rest = " takes 1 0 -";
   EXPECT_TRUE(DecodeKeyClaim(start + rest).has_value());
+  EXPECT_TRUE(DecodeKeyClaim(start + " takes").value().takes_keys);
   EXPECT_FALSE(DecodeKeyClaim(start).has_value());
   EXPECT_FALSE(DecodeKeyClaim("").has_value());
   for (const std::string& text :
