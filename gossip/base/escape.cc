@@ -179,6 +179,15 @@ bool IsPrintableUtf8(std::string_view text) {
   return true;
 }
 
+bool IsValidUtf8(std::string_view text) {
+  while (!text.empty()) {
+    const auto [code, bytes] = FirstOf(text);
+    if (code == kStrayByte) return false;
+    text.remove_prefix(bytes.size());
+  }
+  return true;
+}
+
 std::string ValidUtf8(std::string_view text) {
   std::string out;
   out.reserve(text.size());

@@ -35,6 +35,9 @@ std::string EscapeJson(std::string_view json);
 // `text` as valid UTF-8, each stray byte as U+FFFD: for strings on their way into JSON.
 std::string ValidUtf8(std::string_view text);
 
+// It makes no copy, so it suits secrets.
+bool IsValidUtf8(std::string_view text);
+
 // True for valid UTF-8 without control characters (C0, DEL, C1).
 bool IsPrintableUtf8(std::string_view text);
 

@@ -217,7 +217,7 @@ absl::StatusOr<std::string> ReadPemFile(const std::string& path, size_t bytes_ma
 std::string PasswordDoubt(std::span<const uint8_t> password) {
   const std::string_view text = TextOf(password);
   if (text.empty()) return "";
-  if (WipedText(ValidUtf8(text)) != text) {
+  if (!IsValidUtf8(text)) {
     return "it is not valid UTF-8, so an editor may have saved it in another encoding";
   }
   if (text.find_first_of("\r\n") != std::string_view::npos) return "it has several lines";
