@@ -54,8 +54,10 @@ absl::Status Members::Enroll(size_t index, Member* member) const {
 
 StatementRef Sign(const Member& member, const StatementDraft& draft) {
   StatementDraft current = draft;
-  // Without a capability, a member counts as an old release.
-  current.capabilities = kCapabilityState | kCapabilityLeases;
+  // Without these bits, the daemon would report the members as unsupported.
+  current.capabilities = kCapabilityState | kCapabilityLeases | kCapabilityBus |
+                         kCapabilityStreamQueries | kCapabilityHangUp | kCapabilityTopicPrefixes |
+                         kCapabilityGroupRules;
   absl::StatusOr<StatementRef> statement = SignDraft(current, member.signer);
   SOTTO_CHECK(statement.ok());
   return *std::move(statement);
