@@ -85,7 +85,7 @@ absl::StatusOr<std::shared_ptr<NodeParts>> NodeParts::Create(
   self.name = options.name;
   self.boot_id = resources.identity->boot_id();
   self.boot_number = options.boot_number;
-  // COMPAT(0.9.0): it uses both features only with members that announce them.
+  // Peers treat a member without these bits as unsupported.
   self.capabilities = kCapabilityStreamQueries | kCapabilityHangUp;
   self.tags = options.tags;
   std::sort(self.tags.begin(), self.tags.end());

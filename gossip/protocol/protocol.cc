@@ -284,7 +284,7 @@ void Protocol::HandleRoundTrip(Instant now, std::string_view member, Duration me
 }
 
 void Protocol::EnableBus() {
-  // COMPAT(0.9.0): without the second bit, its prefix subscriptions report a gap every 10 s.
+  // Peers treat a member without these bits as unsupported.
   router_->local.AddCapability(kCapabilityBus | kCapabilityTopicPrefixes);
 }
 

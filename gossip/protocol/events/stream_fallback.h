@@ -43,7 +43,7 @@ class StreamFallback {
     size_t routes_used = 0;
   };
 
-  // Null unless the member is live, and both it and this node support stream queries.
+  // Null unless the member is live.
   const MemberEntry* FindDialable(std::string_view name) const;
   // False if the member has a route already, or cannot get one.
   bool AddRoute(const std::string& member);
