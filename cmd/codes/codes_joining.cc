@@ -52,8 +52,9 @@ constexpr CodeInfo kJoiningPages[] = {
      "The rule of a limited group is not fully in force, or a join could lose it.",
      "An issuer may not know a replaced host's group. A host that joined before its group's first "
      "rule needs a renewed certificate.",
-     "After a refused join, use the `sotto invite` command in the message. Otherwise keep an "
-     "issuer running. Set a missing rule with "
+     "After a refused join, run `sotto invite NAME --host-group GROUP`, or pass `--no-group` if "
+     "the "
+     "host has none. Otherwise keep an issuer running. Set a missing rule with "
      "`sotto invite --group GROUP --no-token --allow RULE`. Evict a host that lost its group or "
      "does not renew."},
     {"GUEST_CUT", "The connection between the joining host and the inviting host was interrupted.",
@@ -178,8 +179,8 @@ constexpr CodeInfo kJoiningPages[] = {
      "It cannot read or write the file `invitations` in its state directory. It retries every few "
      "seconds and admits no hosts until it succeeds. Or it cannot evict a host that joined with a "
      "revoked token.",
-     "Check the free space with `df /var/lib/sotto`, and check the directory's permissions. If the "
-     "message names a host, remove the cause that it gives, or evict the host on another issuer."},
+     "Check the free space with `df /var/lib/sotto`, and check the directory's permissions. If a "
+     "host could not be evicted, run `sotto evict NAME` on another issuer."},
     {"TOKEN_ENDED", "The join token has expired or was revoked.",
      "Tokens expire after one hour unless `sotto invite --valid` sets another period. `sotto "
      "invite --revoke-all`, `sotto evict` and `sotto restore` revoke tokens.",
