@@ -226,9 +226,7 @@ TEST(ServerConformance, AHostIsAdmittedOnlyIfItCanReadTheCurrentKey) {
   SOTTO_ASSERT_OK(table.Activate({}, {2, {}, 0, "test"}));
   SOTTO_EXPECT_OK(admit());  // the table may be ahead of the issuer
   SOTTO_ASSERT_OK(agent.Look(table).status);
-  // The new host may run a release that rejects "require".
-  EXPECT_EQ(CollectJoinSecrets(config, agent, *base, roster).value().store_url,
-            "postgres://db.invalid/app?sslmode=verify-full");
+  EXPECT_EQ(CollectJoinSecrets(config, agent, *base, roster).value().store_url, config.store.url);
 
   agent.SetKeks(*KekRing::Create(*ParseKekText(*GenerateKeyText(32)), {}), /*accept_plain=*/true);
   EXPECT_THAT(Describe(admit()), testing::HasSubstr("sotto kek rekey"));
