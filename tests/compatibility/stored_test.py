@@ -34,7 +34,7 @@ class Fixture(unittest.TestCase):
     def enter(self, version):
         skip_without_root()
         enter_site()
-        self.archive = STORED / f"{version}.tar.xz"
+        self.version, self.archive = version, STORED / f"{version}.tar.xz"
         self.record = json.loads(
             subprocess.check_output(["tar", "-xOf", self.archive, "record.json"]))
         set_clock(self.record["stopped_unix_s"] + DOWNTIME_S)
@@ -53,7 +53,20 @@ class Fixture(unittest.TestCase):
             self.assertEqual(list(SITE.rglob("*.corrupt")), [])
 
     def lost(self, cluster, node, questions):
-        return lost_rows(cluster, node, self.stored["nodes"][node], questions)
+        recorded = self.stored["nodes"][node]
+        lost = lost_rows(cluster, node, recorded, questions)
+        if lost and self.has_replaced_key(cluster, node):
+            retired = [{**row, "state": "retired"} for row in recorded["keys ls"]]
+            recorded = {**recorded, "keys ls": retired, "status: key": []}
+            return lost_rows(cluster, node, recorded, questions)
+        return lost
+
+    def has_replaced_key(self, cluster, node):
+        """Up to 0.2.0, a key has no origin. After an eviction, a node replaces it in seconds."""
+        if self.version not in ("0.1.1", "0.2.0") or "evicted" not in self.stored:
+            return False
+        before, = self.stored["nodes"][node]["status: key"]
+        return cluster.data(node, "status")["key"]["generation"] > before["generation"]
 
     def open_alone(self, cluster, node):
         """No other member runs, so the node cannot relearn what it fails to read."""
