@@ -2,6 +2,7 @@
 """The built programs keep everything that interface.py has recorded of the releases."""
 
 import os
+import subprocess
 import sys
 import unittest
 
@@ -24,7 +25,24 @@ class InterfaceTest(unittest.TestCase):
         captured = {(subject, name) for subject, name in current - recorded
                     if subject.startswith("options") and subject in subjects
                     and name.startswith("SOTTO_") and name in names}
+        captured = {pair for pair in captured if not self.ignores_switch(recorded, *pair)}
         self.assertEqual(captured, set(), "a released command now reads another's variable")
+
+    def ignores_switch(self, recorded, subject, variable):
+        """The parser reads the variables of all commands, so a read alone does not show a use.
+
+        The command ignores the variable if it accepts a value that the released commands reject.
+        """
+        def rejects(options):
+            done = subprocess.run(
+                [BUILT.sotto, "--config", "/dev/null/none", "--target", "unix:/dev/null/none",
+                 *options.split()[1:]], env={variable: "no-boolean"}, stdin=subprocess.DEVNULL,
+                capture_output=True, text=True, timeout=60, check=False)
+            return "no-boolean" in done.stderr
+
+        owners = [options for options, name in recorded
+                  if name == variable and options.startswith("options")]
+        return bool(owners) and all(map(rejects, owners)) and not rejects(subject)
 
     def breaks(self, layout, old, new):
         return bool(interface.missing_facts(
