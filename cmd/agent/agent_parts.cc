@@ -17,6 +17,7 @@
 #include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/agent/enroll/last_admission.h"
 #include "cmd/agent/enroll/preshared_token.h"
+#include "cmd/agent/enroll/revocation_dating.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
@@ -405,6 +406,10 @@ void AgentParts::Begin() {
       std::string(kLastAdmissionTopic), [this](const std::string&, const std::string& body) {
         return AnswerLastAdmission(*env, roster(), config.node.state_dir, body);
       });
+  queries->RegisterDiskWork(std::string(kTokenAdmissionsTopic),
+                            [this](const std::string&, const std::string& body) {
+                              return AnswerTokenAdmissions(tokens->invitations(), body);
+                            });
   const auto on_leaving = [this](const std::string& from, const std::string&) {
     keys->probe().NoteLeaving(from);
     return std::string();

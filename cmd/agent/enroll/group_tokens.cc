@@ -75,19 +75,33 @@ void MarkRevoked(invite::GroupToken* token) {
   token->clear_revision();  // so that only their times decide between two revocations
 }
 
-void SetRevocationTime(int64_t unix_ms, invite::GroupToken* token) {
+// The value is the encoded size. The record prefers the longer encoding, and then the earlier time.
+enum class RevocationTime : uint8_t { kProvisional = 7, kFinal = 8 };
+
+void SetRevocationTime(RevocationTime kind, int64_t unix_ms, invite::GroupToken* token) {
   const uint64_t inverted = ~static_cast<uint64_t>(unix_ms);
   std::string bytes;
-  for (int shift = 56; shift >= 0; shift -= 8) bytes += static_cast<char>(inverted >> shift);
+  for (int i = static_cast<int>(kind) - 1; i >= 0; --i) {
+    bytes += static_cast<char>(inverted >> (8 * i));
+  }
   token->set_inverted_revocation_time(bytes);
 }
 
-std::optional<int64_t> RevocationTimeOf(const invite::GroupToken& token) {
+std::optional<int64_t> RevocationTimeOf(RevocationTime kind, const invite::GroupToken& token) {
   const std::string& bytes = token.inverted_revocation_time();
-  if (!token.revoked() || bytes.size() != sizeof(uint64_t)) return std::nullopt;
-  uint64_t inverted = 0;
-  for (const char byte : bytes) inverted = (inverted << 8) | static_cast<uint8_t>(byte);
-  return static_cast<int64_t>(~inverted);
+  if (!token.revoked() || bytes.size() != static_cast<size_t>(kind)) return std::nullopt;
+  uint64_t unix_ms = 0;
+  for (const char byte : bytes) unix_ms = (unix_ms << 8) | static_cast<uint8_t>(~byte);
+  return static_cast<int64_t>(unix_ms);
+}
+
+std::map<std::string, int64_t> RevocationTimesIn(RevocationTime kind, const ClusterRecord& record) {
+  std::map<std::string, int64_t> times;
+  for (const invite::GroupToken& token : TokensIn(record)) {
+    const std::optional<int64_t> unix_ms = RevocationTimeOf(kind, token);
+    if (unix_ms) times[TokenIdOfHash(token.secret_hash())] = *unix_ms;
+  }
+  return times;
 }
 
 absl::Status CheckParams(const InviteParams& params) {
@@ -209,7 +223,7 @@ absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Iss
     if (token.revoked()) continue;
     if (copy.is_revoked) {
       MarkRevoked(&token);
-      SetRevocationTime(std::max(now_unix_ms, copy.last_admitted_ms + 1), &token);
+      SetRevocationTime(RevocationTime::kProvisional, now_unix_ms, &token);
     } else if (has_newest_ca && token.ca() != own_ca && !copy.host_key.empty()) {
       SOTTO_RETURN_IF_ERROR(SetHostKey(issuer, copy.host_key, &token));
       token.set_revision(token.revision() + 1);
@@ -234,12 +248,25 @@ absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const 
 }
 
 std::map<std::string, int64_t> TokenRevocationTimes(const ClusterRecord& record) {
-  std::map<std::string, int64_t> times;
-  for (const invite::GroupToken& token : TokensIn(record)) {
-    const std::optional<int64_t> unix_ms = RevocationTimeOf(token);
-    if (unix_ms) times[TokenIdOfHash(token.secret_hash())] = *unix_ms;
+  return RevocationTimesIn(RevocationTime::kFinal, record);
+}
+
+std::map<std::string, int64_t> ProvisionalRevocationTimes(const ClusterRecord& record) {
+  return RevocationTimesIn(RevocationTime::kProvisional, record);
+}
+
+absl::StatusOr<std::string> FinalRevocations(const TrustStore& trust, const Issuer& issuer,
+                                             const std::map<std::string, int64_t>& times) {
+  std::string lines;
+  for (invite::GroupToken& token : TokensIn(trust.record())) {
+    const auto time = times.find(TokenIdOfHash(token.secret_hash()));
+    if (time == times.end() || !RevocationTimeOf(RevocationTime::kProvisional, token)) continue;
+    SetRevocationTime(RevocationTime::kFinal, time->second, &token);
+    SOTTO_ASSIGN_OR_RETURN(const std::string line,
+                           issuer.SignEntry(trust.cluster(), EntryOf(token)));
+    lines += line;
   }
-  return times;
+  return lines;
 }
 
 bool HasTokenOfGroup(const ClusterRecord& record, const std::string& group) {

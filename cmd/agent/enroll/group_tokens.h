@@ -43,15 +43,20 @@ absl::Status CopyGroupTokens(const ClusterRecord& record,
                              const Issuer& issuer, const std::string& state_dir,
                              Invitations& invitations);
 // The signed lines that the record lacks: revocations, and host keys encrypted under a new CA.
-// A revocation is dated now, or just after the token's last known admission if that is later.
+// A revocation has `now_unix_ms` as its provisional time (revocation_dating.h).
 absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Issuer& issuer,
                                               int64_t now_unix_ms, Invitations& invitations);
 // The signed line that revokes an unused token; empty if the record lacks it. It needs no disk.
 absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const Issuer& issuer,
                                                  const std::string& id);
 
-// When each token was revoked, in Unix milliseconds, by id. Undated revocations are omitted.
+// When each token was revoked, in Unix milliseconds, by id. Only final times are included.
 std::map<std::string, int64_t> TokenRevocationTimes(const ClusterRecord& record);
+// The same for the revocations that still await their final time.
+std::map<std::string, int64_t> ProvisionalRevocationTimes(const ClusterRecord& record);
+// The signed lines that give `times` to those of these revocations that are still provisional.
+absl::StatusOr<std::string> FinalRevocations(const TrustStore& trust, const Issuer& issuer,
+                                             const std::map<std::string, int64_t>& times);
 
 // Revoked and expired tokens count too.
 bool HasTokenOfGroup(const ClusterRecord& record, const std::string& group);

@@ -17,6 +17,7 @@
 #include "cmd/agent/enroll/name_reuse.h"
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/enroll/replacement.h"
+#include "cmd/agent/enroll/revocation_dating.h"
 #include "crypto/pki/admission_entries.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -162,6 +163,7 @@ absl::StatusOr<UnconfirmedIssuers> TokenDesk::Revoke(const std::string& id) {
         "this issuer has no token with that id; `sotto invite --list` shows the ids");
   }
   SOTTO_RETURN_IF_ERROR(Reconcile());
+  DateRevocations(env_, state_dir_, invitations_).IgnoreError();
   const std::string line = env_.Trust()->record().LineOf(kGroupTokenKind, id);
   return line.empty() ? UnconfirmedIssuers() : ConfirmRecord(env_, line);
 }
@@ -179,11 +181,13 @@ absl::StatusOr<RevokeAllOutcome> TokenDesk::RevokeAllAndConfirm() {
   SOTTO_RETURN_IF_ERROR(Issuer::Require(state_dir_, env_.Tls().ca_pem).status());
   // Another issuer may have group tokens that this node lacks. Comparing the records fetches them.
   for (int round = 0; round < kRevocationRoundsMax; ++round) {
+    DateRevocations(env_, state_dir_, invitations_).IgnoreError();
     SOTTO_ASSIGN_OR_RETURN(outcome.unconfirmed, ConfirmRecord(env_, ""));
     SOTTO_ASSIGN_OR_RETURN(const size_t fetched, RevokeAll());
     if (fetched == 0) return outcome;
     outcome.tokens += fetched;
   }
+  DateRevocations(env_, state_dir_, invitations_).IgnoreError();
   SOTTO_ASSIGN_OR_RETURN(outcome.unconfirmed, ConfirmRecord(env_, ""));
   return outcome;
 }

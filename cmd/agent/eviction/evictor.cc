@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/revocation_dating.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/member_support.h"
 #include "crypto/pki/admission_entries.h"
@@ -276,6 +277,7 @@ absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
   if (order.access_removed) return outcome;
   AskAboutHost(env_, parts_.roster, order, &outcome);
   if (order.check) return outcome;
+  DateRevocations(env_, parts_.state_dir, parts_.tokens.invitations()).IgnoreError();
   if (const int64_t later_ms = outcome.uncovered_unix_ms; later_ms != 0 && order.line.empty()) {
     SOTTO_ASSIGN_OR_RETURN(outcome, RecordEviction(env_, parts_, order, later_ms));
     AskAboutHost(env_, parts_.roster, order, &outcome);

@@ -7,6 +7,7 @@
 #include "cmd/agent/enroll/group_tokens.h"
 #include "cmd/agent/enroll/name_reuse.h"
 #include "cmd/agent/enroll/replacement.h"
+#include "cmd/agent/enroll/revocation_dating.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/findings/daemon.h"
 #include "crypto/pki/removal.h"
@@ -31,9 +32,9 @@ bool IsRemoved(const ClusterRecord& record, const std::string& name, int64_t adm
 
 std::string LateAdmissions::Inputs() const {
   const TrustStoreRef trust = env_.Trust();
-  if (TokenRevocationTimes(trust->record()).empty()) return {};
-  return absl::StrCat(trust->record().Digest(), " ", env_.View()->set_hash.low, " ",
-                      context_.is_evicted());
+  const ClusterRecord& record = trust->record();
+  if (TokenRevocationTimes(record).empty() && ProvisionalRevocationTimes(record).empty()) return {};
+  return absl::StrCat(record.Digest(), " ", env_.View()->set_hash.low, " ", context_.is_evicted());
 }
 
 bool LateAdmissions::IsDue() { return env_.IsResponsive() && Inputs() != inputs_; }
@@ -108,6 +109,12 @@ bool LateAdmissions::Step() {
   const absl::StatusOr<Issuer> issuer = context_.OpenIssuer();
   bool has_read_all = !MaySucceedLater(issuer.status());
   if (issuer.ok() && !context_.is_evicted()) {
+    // A command dates its own revocations, unless it is interrupted or does not run on an issuer.
+    // An issuer that has just restarted must first reach the others.
+    Invitations invitations(context_.state_dir);
+    const bool is_dated = IsAlone(*env_.View())
+                              ? ProvisionalRevocationTimes(env_.Trust()->record()).empty()
+                              : DateRevocations(env_, context_.state_dir, invitations).ok();
     const TrustStoreRef trust = env_.Trust();
     const ClusterRecord& record = trust->record();
     for (const LateHost& host : FindLateHosts(*issuer, record)) {
@@ -116,7 +123,7 @@ bool LateAdmissions::Step() {
       if (evicted.ok()) return true;
       failures = {findings::kLateHostNotEvicted.Note(host.name, evicted.message())};
     }
-    has_read_all = scanned_for_ == TokenRevocationTimes(record);
+    has_read_all = is_dated && scanned_for_ == TokenRevocationTimes(record);
   }
   // Unfinished work is due again at the next tick.
   inputs_ = has_read_all && failures.empty() ? inputs : "";

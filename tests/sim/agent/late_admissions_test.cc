@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <iostream>
 #include <string>
+#include <tuple>
 
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/member_health.h"
@@ -195,6 +196,62 @@ TEST_F(LateAdmission, SparesAKnownHostThatAFastClockAdmitted) {
             early.admitted_ms + 1);
   world_.Wait(30'000);
   EXPECT_TRUE(first_.node->SeesAlive(early));
+}
+
+enum class Way : uint8_t { kById, kAll, kEviction, kInterrupted };
+
+// The first parameter: the revoking issuer's clock is slow. Otherwise the admitting one's is fast.
+class LateAdmissionWithWrongClock : public LateAdmission,
+                                    public ::testing::WithParamInterface<std::tuple<bool, Way>> {
+ protected:
+  void RevokeOnFirst(Way way, Host& worker) {
+    if (way == Way::kById) return Revoke(world_, first_, *token_);
+    if (way == Way::kEviction) {
+      EvictThrough(world_, first_, worker);
+      worker.node = nullptr;
+      return;
+    }
+    AgentParts& agent = AgentOf(first_);
+    first_.node->Run([&] {
+      EXPECT_TRUE(way == Way::kAll ? agent.admin.EndInvitations().ok()
+                                   : agent.tokens->RevokeAll().ok());
+    });
+    if (way == Way::kInterrupted) world_.Wait(10'000);
+  }
+};
+
+TEST_P(LateAdmissionWithWrongClock, SparesAHostThatOnlyAnotherIssuerKnows) {
+  const auto [is_revoker_slow, way] = GetParam();
+  Host& worker = Join(first_, *token_, "worker");
+  (is_revoker_slow ? first_ : cut_off_).clock_offset_ms = is_revoker_slow ? -120'000 : 120'000;
+  ASSERT_EQ(TryToken(world_, cut_off_, *token_, "unseen", 1), "admitted");
+  const int64_t admitted_ms =
+      AdmittedMs(*Issuer::Open(cut_off_.directory).value().LastIssued("unseen"));
+  RevokeOnFirst(way, worker);
+  const std::string id = TokenIdOf(token_->value);
+  EXPECT_EQ(TokenRevocationTimes(first_.node->record())[id], admitted_ms + 1);
+  world_.Wait(30'000);
+  EXPECT_EQ(TokenRevocationTimes(cut_off_.node->record())[id], admitted_ms + 1);
+  EXPECT_FALSE(FindRemoval(cut_off_.node->record(), "unseen").has_value());
+}
+
+INSTANTIATE_TEST_SUITE_P(Ways, LateAdmissionWithWrongClock,
+                         ::testing::Combine(::testing::Bool(),
+                                            ::testing::Values(Way::kById, Way::kAll, Way::kEviction,
+                                                              Way::kInterrupted)));
+
+TEST_F(LateAdmission, OnlyAnIssuerCanMoveTheTime) {
+  cut_off_.clock_offset_ms = 120'000;
+  ASSERT_EQ(TryToken(world_, cut_off_, *token_, "unseen", 1), "admitted");
+  const Host& worker = Join(first_, *token_, "worker");
+  // With this file, the worker would report the admission that the fast clock dated.
+  std::filesystem::copy_file(cut_off_.directory + "/invitations",
+                             worker.directory + "/invitations");
+  cut_off_.side = 1;
+  const int64_t revoked_ms = first_.node->UnixMs();
+  Revoke(world_, first_, *token_);
+  EXPECT_NEAR(TokenRevocationTimes(first_.node->record())[TokenIdOf(token_->value)], revoked_ms,
+              1'000);
 }
 
 TEST_F(LateAdmission, NeedsARevocationWithATime) {

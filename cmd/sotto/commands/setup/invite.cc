@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/enroll/token.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/commands/commands.h"
@@ -89,7 +90,9 @@ absl::StatusOr<int> Create(Context& context, const InviteFlags& flags) {
   if (!ConfirmGroupRule(cost, client, flags.group, flags.Rule())) {
     return context.Fail(context.NotConfirmed());
   }
-  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostInvite, body));
+  const auto response = client.Call(api::kPostInvite, body);
+  SOTTO_RETURN_IF_ERROR(api::ExplainOldDaemon(response.status()));
+  const auto& envelope = *response;
   const api::Invitation& data = envelope.data;
   cost.Print(data.warnings);
   const int exit =
