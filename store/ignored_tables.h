@@ -1,7 +1,7 @@
 // Finds an application's tables that sotto does not use, although they have the name of one that it
 // does use.
 //
-// Threads: as Database. It only reads the catalog. Errors: those of sql.h.
+// Threads: as Database. It only reads. Errors: those of sql.h.
 #ifndef SOTTO_STORE_IGNORED_TABLES_H_
 #define SOTTO_STORE_IGNORED_TABLES_H_
 
@@ -30,6 +30,10 @@ std::optional<TableAdvice> FindOtherSystemsTables(Database& database);
 // row, for a cluster that cannot use the application's key.
 absl::StatusOr<std::optional<TableAdvice>> FindHiddenTables(Database& database,
                                                             std::string_view own_row);
+
+// A key of `cluster` in the Systems table that sotto used before its search path changed. The
+// result is also empty if the role may not read that table.
+std::optional<TableAdvice> FindAbandonedKey(Database& database, std::string_view cluster);
 
 }  // namespace sotto
 

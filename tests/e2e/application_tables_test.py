@@ -119,7 +119,7 @@ class PostgresTest(ServerCase):
         self.assertEqual(rows.split(), ["9", "x"])
 
     def follow_advice(self, text):
-        self.sql(re.search(r"`((?:ALTER|GRANT) [^`]*)`", text)[1])
+        self.sql(re.search(r"`((?:ALTER|GRANT|DELETE) [^`]*)`", text)[1])
 
     def check_host(self, schema):
         output = self.init()
@@ -174,14 +174,38 @@ class PostgresTest(ServerCase):
         output = self.init()
         self.assertIn("chat.systems, because the role sotto does not search that schema", output)
         self.assertIn("chat.systems", self.doctor()["text"])
+        self.assertIn("stop all nodes first", output)
+        self.cluster.stop("a")
         self.follow_advice(output)
         self.sql(self.schema_sql())
-        self.cluster.stop("a")
         self.cluster.start("a")
         self.expect_follows("chat.Systems")
         self.expect_application_works()
+        self.cluster.run("a", "keys", "rotate", "--now")
+        finding = self.doctor()
+        self.assertEqual(finding["level"], "WARN")
+        self.assertIn("sotto.systems still holds a key that this cluster has used", finding["text"])
+        self.sql("INSERT INTO sotto.Systems VALUES ('Version', '1')")  # another program uses it
+        self.assertEqual(self.doctor()["level"], "ok")
+        self.sql("DELETE FROM sotto.Systems WHERE Name = 'Version'")
+        self.follow_advice(finding["fix"])
+        self.assertEqual(self.sql("SELECT Name FROM sotto.Systems"), "")
         # The application's table now hides sotto's, and must not be renamed.
         self.assertEqual(self.doctor()["level"], "ok")
+
+    def test_a_host_names_a_missing_usage_privilege(self):
+        self.add_application("chat", is_granted=False)
+        self.sql(f"{OWN_SCHEMA}; GRANT ALL ON ALL TABLES IN SCHEMA chat TO sotto")
+        self.set_path('chat, "$user", public')
+        output = self.init()
+        self.assertIn("chat.systems, because the role sotto lacks the USAGE privilege", output)
+        self.assertIn("`GRANT USAGE ON SCHEMA chat TO sotto;`", output)
+        self.assertNotIn("search_path", output)
+        self.cluster.stop("a")
+        self.follow_advice(output)
+        self.cluster.start("a")
+        self.expect_follows("chat.Systems")
+        self.expect_application_works()
 
     def test_a_replica_names_a_table_outside_the_search_path(self):
         self.add_application("chat")
@@ -189,7 +213,8 @@ class PostgresTest(ServerCase):
         refusal = self.cluster.execute(argv, {**environment, "SOTTO_STORE__CREATE": "false"})
         self.assertRegex(refusal.stderr, "DB_TABLE_MISSING.*chat.systems|chat.systems.*DB_TABLE_")
         self.start_replica("r1")
-        self.assertRegex(self.cluster.log("r1"), "systems_table_ignored.*chat.systems")
+        self.assertRegex(self.cluster.log("r1"),
+                         "systems_table_ignored.*chat.systems.*DELETE FROM public.systems")
 
     def test_no_table_is_hidden_from_another_role(self):
         self.add_application("chat")

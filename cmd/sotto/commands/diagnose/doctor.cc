@@ -458,6 +458,8 @@ class Doctor {
         **database, config.encryption.kek.empty() ? "" : ClusterKeyRowOf(config.node.cluster));
     if (!hidden.ok()) return unchecked;
     if (hidden->has_value()) return {Level::kWarning, (*hidden)->problem, (*hidden)->fix};
+    if (const auto abandoned = FindAbandonedKey(**database, config.node.cluster))
+      return {Level::kWarning, abandoned->problem, abandoned->fix};
     const std::optional<TableAdvice> other = FindOtherSystemsTables(**database);
     return {Level::kOk, other ? text + "; " + other->problem : text, {}};
   }
