@@ -388,8 +388,10 @@ constexpr CodeInfo kKeysPages[] = {
      "store.url names the wrong database, or another cluster's dump was loaded into it, or "
      "sync.tls.ca now has only a new CA. A running "
      "node keeps its keys, but cannot change them or restart.",
-     "If the CA or the intermediate CA was replaced, list both the old and the new one in "
-     "sync.tls.ca. Otherwise, correct store.url, or restore this cluster's own dump. If the "
+     "After a compromise, never trust the old CA again: use only the new one and an empty state "
+     "directory. For a planned change of the CA or the intermediate CA, list both the old and the "
+     "new one in sync.tls.ca. Otherwise, correct store.url, or restore this cluster's own dump. If "
+     "the "
      "database is a copy that the "
      "other cluster does not use, run `sotto store take-over` on one host. If this host should be "
      "a member of the other cluster, rejoin it. An identical replica needs that cluster's CA: "

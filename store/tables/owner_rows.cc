@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
@@ -13,11 +14,16 @@
 #include "store/systems_rows.h"
 #include "store/tables/key_queries.h"
 #include "store/tables/left_key.h"
+#include "store/tables/note_rows.h"
 #include "store/tables/order_rows.h"
 #include "store/tables/systems_key.h"
 
 namespace sotto {
 namespace {
+
+// The digest of the key that a take-over without --compromised has left in the shared row. Nodes
+// ignore this note, because a staging cluster has never used that key.
+constexpr std::string_view kTakenOverKeyNote = "taken-over-key";
 
 absl::StatusOr<std::string> FirstTextOf(const absl::StatusOr<SqlResult>& result) {
   SOTTO_RETURN_IF_ERROR(result.status());
@@ -60,6 +66,24 @@ absl::StatusOr<bool> IsSharedRowUsed(SqlTransaction& transaction, std::string_vi
     if (!member.empty() || holders.contains(name)) return true;
   }
   return false;
+}
+
+// The key in the shared row, if the rows that a take-over deletes or has deleted used it.
+absl::StatusOr<std::optional<LeftKey>> FindUsedSharedKey(SqlTransaction& transaction,
+                                                         std::string_view cluster,
+                                                         const KeyRows& rows,
+                                                         const KeyPolicy& policy) {
+  SOTTO_ASSIGN_OR_RETURN(const LeftKeySearch left, FindLeftKey(transaction, cluster, rows, policy));
+  if (left.found) return left.found;
+  SOTTO_ASSIGN_OR_RETURN(const std::string note,
+                         ReadNoteRow(transaction, cluster, kTakenOverKeyNote));
+  SOTTO_ASSIGN_OR_RETURN(std::string value, ReadSharedRow(transaction));
+  const absl::Cleanup wipe = [&value] { WipeText(&value); };
+  const uint64_t digest = ShortDigest(value);
+  // A thief could read the cluster's row, even if no node has imported its value yet.
+  const bool is_used = rows.row == kClusterKeyRow || note == std::to_string(digest);
+  if (value.empty() || !is_used) return std::nullopt;
+  return LeftKey{digest, KeyId{}};
 }
 
 // The rows of ClusterKeyHistory with a negative time are orders, notes and locks.
@@ -199,9 +223,17 @@ absl::StatusOr<std::string> ReplaceClusterRows(SqlTransaction& transaction, cons
   const std::string_view cluster = key.cluster();
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster, /*lock=*/false));
   SOTTO_ASSIGN_OR_RETURN(const bool has_others, HasOtherClusters(transaction, cluster));
+  SOTTO_ASSIGN_OR_RETURN(const auto left, FindUsedSharedKey(transaction, cluster, rows, policy));
   if (has_own_row || has_others || !rows.foreign_row.empty()) RequireOwnRow(cluster, &rows);
   SOTTO_RETURN_IF_ERROR(DeleteClusterRows(transaction, cluster));
   SOTTO_RETURN_IF_ERROR(WriteOnlyKey(transaction, rows, key, policy, event));
+  if (left && !rows.keys.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(const KeyRows written, ReadKeysOnly(transaction, cluster));
+    if (written.row != kClusterKeyRow) {
+      SOTTO_RETURN_IF_ERROR(
+          WriteNoteRow(transaction, cluster, kTakenOverKeyNote, std::to_string(left->digest)));
+    }
+  }
   return rows.row;
 }
 
@@ -211,19 +243,17 @@ absl::StatusOr<std::string> ReplaceCompromisedRows(SqlTransaction& transaction,
   const std::string_view cluster = key.cluster();
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster, /*lock=*/false));
   if (has_own_row) RequireOwnRow(cluster, &rows);
-  SOTTO_ASSIGN_OR_RETURN(LeftKeySearch left, FindLeftKey(transaction, cluster, rows, policy));
+  SOTTO_ASSIGN_OR_RETURN(auto left, FindUsedSharedKey(transaction, cluster, rows, policy));
   if (rows.row == kClusterKeyRow) {
-    // The thief could read this row, even if no node has imported its value yet.
-    if (!left.found && !rows.value.empty()) left.found = LeftKey{ShortDigest(rows.value), KeyId{}};
     SOTTO_ASSIGN_OR_RETURN(const bool is_used, IsSharedRowUsed(transaction, cluster, rows.value));
     if (is_used) RequireOwnRow(cluster, &rows);
   }
   SOTTO_RETURN_IF_ERROR(DeleteAllButEvents(transaction, cluster));
   SOTTO_RETURN_IF_ERROR(WriteOnlyKey(transaction, rows, key, policy, event));
   SOTTO_ASSIGN_OR_RETURN(const KeyRows written, ReadKeysOnly(transaction, cluster));
-  if (written.row != kClusterKeyRow && left.found) {
-    left.found->is_stolen = true;
-    SOTTO_RETURN_IF_ERROR(RecordLeftKey(transaction, cluster, *left.found));
+  if (written.row != kClusterKeyRow && left) {
+    left->is_stolen = true;
+    SOTTO_RETURN_IF_ERROR(RecordLeftKey(transaction, cluster, *left));
   }
   return written.row;
 }

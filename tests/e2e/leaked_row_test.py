@@ -237,10 +237,51 @@ class ReplicaCases:
     def test_a_take_over_without_the_flag_names_the_row_that_it_leaves(self):
         self.start("old")
         self.assertRegex(self.respond(), UPDATE)
-        self.assertRegex(self.take_over("--compromised").stderr, UPDATE)  # the flag comes too late
         self.assertEqual(self.row(SHARED), self.stolen)
-        self.start("new")
+        self.start("new")  # as in staging, which has never used that key
+        self.assertIn("all older keys are destroyed", self.sotto("new", "keys", "rotate", "--now"))
         self.assertNotIn(NOTE, self.sotto("new", "keys", "status"))
+
+    def test_a_late_flag_notes_the_row_that_the_first_take_over_left(self):
+        self.start("old")
+        self.respond()
+        for _ in range(2):
+            output = self.take_over("--compromised").stderr
+            self.assertIn("That key is stolen", output)
+        self.start("new")
+        self.expect_notes("new", NOTE)
+        self.assertNotIn("keys are destroyed", self.sotto("new", "keys", "rotate", "--now"))
+        self.follow_advice("new", output)
+
+    def test_the_old_ca_is_not_silently_accepted_without_member_rows(self):
+        self.start("old")
+        self.nodes.stop("old")
+        self.sql("DELETE FROM ClusterMembers")
+        self.assertIn("KEY_EXPOSED", self.take_over("--compromised").stderr)
+        self.assertEqual(self.row(SHARED), self.stolen)
+        self.sql("DELETE FROM ClusterKeyHistory WHERE Id = 'identity'")
+        for _ in range(2):
+            done = self.take_over("--compromised")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertIn("could not check that the CA is new", done.stderr)
+        self.start("new")
+        self.sotto("new", "keys", "rotate")
+        self.nodes.stop("new")
+        self.sql("DELETE FROM ClusterMembers")
+        self.assertIn("KEY_EXPOSED", self.take_over("--compromised").stderr)
+
+    def test_a_node_from_before_the_compromise_gets_safe_advice(self):
+        def refusal():
+            return self.nodes.execute(self.nodes.argv("old"),
+                                      self.nodes.host("old").environment).stderr
+
+        self.start("old")
+        self.sotto("old", "keys", "rotate")
+        shutil.copytree(self.root / "shop", self.root / "stolen")
+        self.assertNotIn("could not check", self.respond("--compromised"))
+        self.assertRegex(refusal(), "KEY_ROLLBACK.*--compromised.*empty state directory")
+        shutil.copytree(self.root / "stolen", self.root / "shop", dirs_exist_ok=True)
+        self.assertRegex(refusal(), "STORE_OTHER_CLUSTER.*never trust the old CA again")
 
     def test_a_take_over_leaves_the_row_of_another_cluster(self):
         self.start("old")

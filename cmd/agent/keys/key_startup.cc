@@ -486,6 +486,8 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
     return CodedError(
         status.code(), ErrorCode(status),
         absl::StrCat(status.message(),
+                     ". After `sotto store take-over --compromised`, start this node with an empty "
+                     "state directory instead (docs/replicas.md, \"After a compromise\")"
                      ". If you restored the database on purpose and no member can repair it, start "
                      "this node with ",
                      kRollbackVariable, "=", consent, " in its environment. Then rotate the key"));

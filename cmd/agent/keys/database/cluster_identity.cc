@@ -140,6 +140,12 @@ struct ClusterIdentity::Finding {
   stored_identity::Row row;  // its id is 0 if it is missing or damaged
   // The database has lost this cluster's rows. A host that did not know the id may have begun anew.
   bool is_rebuilt = false;
+
+  static Finding OfTakeOver() {
+    Finding found;
+    found.row.set_is_from_take_over(true);
+    return found;
+  }
 };
 
 ClusterIdentity::ClusterIdentity(const AgentConfig& config, IdentityEvidence evidence,
@@ -272,6 +278,7 @@ absl::Status ClusterIdentity::WriteIfAllowed(SqlTransaction& transaction, bool i
     SOTTO_ASSIGN_OR_RETURN(const std::string other, FindOtherMember(transaction, cluster_, node_));
     if (!other.empty()) return absl::OkStatus();
   }
+  found.row.clear_is_from_take_over();
   return WriteRow(transaction, std::move(found), rows.newest());
 }
 
@@ -339,7 +346,8 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
     }
     SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadKeysOnly(transaction, cluster_));
     // The other cluster never started, so a key in Systems is the operator's.
-    if (rows.keys.empty() && evidence_.generation == 0) return WriteRow(transaction, {}, 0);
+    if (rows.keys.empty() && evidence_.generation == 0)
+      return WriteRow(transaction, Finding::OfTakeOver(), 0);
     SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawReplacement());
     const uint64_t generation = key->generation();
     const KeyEvent event{clock_(),   actor,
@@ -348,18 +356,21 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
     SOTTO_ASSIGN_OR_RETURN(row,
                            ReplaceClusterRows(transaction, *key, policy,
                                               evidence_.has_own_row || has_other_program, event));
-    return WriteRow(transaction, {}, generation);
+    return WriteRow(transaction, Finding::OfTakeOver(), generation);
   };
   SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kWrite, replace));
   return row;
 }
 
-// A company's CA can stay. Without member rows, no node has run since the last take-over.
+// A company's CA can stay. So can the CA of the last take-over, unless a node has run since.
 absl::Status ClusterIdentity::CheckCaReplaced(SqlTransaction& transaction) const {
   SOTTO_ASSIGN_OR_RETURN(const std::string note, ReadNoteRow(transaction, cluster_, kIdentityNote));
   SOTTO_ASSIGN_OR_RETURN(const std::string member, FindOtherMember(transaction, cluster_, ""));
   stored_identity::Row row;
-  if (member.empty() || !row.ParseFromString(note)) return absl::OkStatus();
+  if (!row.ParseFromString(note)) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadKeysOnly(transaction, cluster_));
+  if (row.is_from_take_over() && member.empty() && rows.newest() == row.generation())
+    return absl::OkStatus();
   const auto was_used = [&](const CertificateRef& ca) {
     return !IsOutside(*ca) && CountListedCas(row, {ShortDigest(ca->PublicKeyDer())}) > 0;
   };
@@ -393,7 +404,7 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOverCompromised(Database& datab
                          key->generation(), key->id()};
     SOTTO_ASSIGN_OR_RETURN(std::string row, ReplaceCompromisedRows(transaction, *key, policy,
                                                                    evidence_.has_own_row, event));
-    SOTTO_RETURN_IF_ERROR(WriteRow(transaction, {}, key->generation()));
+    SOTTO_RETURN_IF_ERROR(WriteRow(transaction, Finding::OfTakeOver(), key->generation()));
     return row;
   };
   return TransactForValue(database, SqlMode::kWrite, replace);

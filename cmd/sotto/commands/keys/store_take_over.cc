@@ -17,6 +17,7 @@
 #include "store/files/file_rules.h"
 #include "store/open_store.h"
 #include "store/tables/left_key.h"
+#include "store/tables/note_rows.h"
 #include "store/tables/owner_rows.h"
 
 namespace sotto::cli {
@@ -52,6 +53,13 @@ absl::StatusOr<std::string> SharedRowText(SqlTransaction& transaction, const Sto
          ". If another cluster uses the row, run `sotto keys rotate --now` there instead.";
 }
 
+// The check for the old CA needs both the identity and a member row to be complete.
+absl::StatusOr<bool> HasRecordOfMembers(SqlTransaction& transaction, const std::string& cluster) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string note, ReadNoteRow(transaction, cluster, kIdentityNote));
+  SOTTO_ASSIGN_OR_RETURN(const std::string member, FindOtherMember(transaction, cluster, ""));
+  return !note.empty() && !member.empty();
+}
+
 absl::StatusOr<int> RunTakeOver(Context& context, const TakeOverFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const auto config, LoadSettings(context));
   SOTTO_ASSIGN_OR_RETURN(auto target,
@@ -69,6 +77,12 @@ absl::StatusOr<int> RunTakeOver(Context& context, const TakeOverFlags& flags) {
   json::object data{{"cluster", target.cluster}, {"store", target.shown}, {"changed", changes}};
   std::string text = target.shown + " already belongs to this cluster. Nothing was changed.";
   std::string row, left;
+  const auto has_record = [&](SqlTransaction& transaction) {
+    return HasRecordOfMembers(transaction, target.cluster);
+  };
+  const bool is_ca_unchecked =
+      flags.is_compromised &&
+      !TransactForValue(*database, SqlMode::kRead, has_record).value_or(false);
   if (changes) {
     const std::string effect = TakeOverEffect(target, flags.is_compromised);
     if (!context.Confirm(effect + " Continue?"))
@@ -96,6 +110,12 @@ absl::StatusOr<int> RunTakeOver(Context& context, const TakeOverFlags& flags) {
   if (!left.empty()) data["left_row"] = std::string(kClusterKeyRow);
   const int exit = PrintDone(context, LocalEnvelope("sotto.store_take_over/1", data), text);
   if (!left.empty()) context.Note(left);
+  if (is_ca_unchecked) {
+    context.Note(
+        "Warning: sotto could not check that the CA is new, because the database had no complete "
+        "record of the members. If sync.tls.ca still has a stolen CA, replace it and run this "
+        "command again.");
+  }
   return exit;
 }
 
