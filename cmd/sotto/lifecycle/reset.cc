@@ -240,6 +240,8 @@ absl::StatusOr<int> RunReset(Context& context, const std::string& dir, bool may_
   // `sotto run` keeps its container running while this lock is held.
   const AuthorityLock one_command_at_a_time(host.place.folder);
   SOTTO_ASSIGN_OR_RETURN(const api::Left left, StopNode(host));
+  // The kernel is about to kill this process, and could do that between two deletions.
+  if (EndsWithDaemon(host)) return kExitPartial;
   const absl::StatusOr<ResetPlan> plan = PlanReset(host.place, host.config);
   const absl::Status applied = plan.ok() ? Apply(*plan, host.place) : plan.status();
   if (!applied.ok()) {
