@@ -57,7 +57,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   const auto output = source->Render(lists, MembersWith(value));
   SOTTO_CHECK(output.ok());
-  const std::string decoded = sotto::DecodeTextFile(text);
+  const std::string decoded = sotto::DecodeTextLines(text).value();
   for (const char syntax : std::string_view("\n\r\t ;#{}$\"'`\\<>&|")) {
     SOTTO_CHECK(decoded.find(syntax) != text.npos || output->find(syntax) == text.npos);
   }
