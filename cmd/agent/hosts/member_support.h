@@ -25,6 +25,7 @@ inline constexpr uint64_t kRequiredCapabilities = kCapabilityState | kCapability
 
 // Also false for a member whose claims this node lacks, such as an evicted one.
 inline bool HasRequiredCapabilities(const MemberInfo& member) {
+  if (member.is_self) return true;  // its row has no capabilities until it has announced itself
   return (member.claims->capabilities & kRequiredCapabilities) == kRequiredCapabilities;
 }
 

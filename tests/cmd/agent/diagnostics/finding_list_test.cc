@@ -86,6 +86,12 @@ TEST_F(FindingListTest, AnOldVersionTextIsOnlyANote) {
   EXPECT_THAT(MembersLackingCapabilities(*view_), IsEmpty());
 }
 
+TEST_F(FindingListTest, ANodeThatHasNotAnnouncedItselfYetIsSupported) {
+  Runs(0, "", 0);
+  EXPECT_THAT(Lines(), IsEmpty());
+  EXPECT_THAT(MembersLackingCapabilities(*view_), IsEmpty());
+}
+
 TEST_F(FindingListTest, AMissingCapabilityIsAWarningAboutThatMember) {
   Runs(1, "0.8.0");
   for (const uint64_t bit : {1, 4, 8, 16, 32, 64}) {
