@@ -180,7 +180,7 @@ constexpr CodeInfo kJoiningPages[] = {
      "seconds and admits no hosts until it succeeds. Or it cannot evict a host that joined with a "
      "revoked token.",
      "Check the free space with `df /var/lib/sotto`, and check the directory's permissions. If a "
-     "host could not be evicted, run `sotto evict NAME` on another issuer."},
+     "host could not be evicted, evict it on another issuer."},
     {"TOKEN_ENDED", "The join token has expired or was revoked.",
      "Tokens expire after one hour unless `sotto invite --valid` sets another period. `sotto "
      "invite --revoke-all`, `sotto evict` and `sotto restore` revoke tokens.",

@@ -391,8 +391,7 @@ constexpr CodeInfo kKeysPages[] = {
      "After a compromise, never trust the old CA again: use only the new one and an empty state "
      "directory. For a planned change of the CA or the intermediate CA, list both the old and the "
      "new one in sync.tls.ca. Otherwise, correct store.url, or restore this cluster's own dump. If "
-     "the "
-     "database is a copy that the "
+     "the database is a copy that the "
      "other cluster does not use, run `sotto store take-over` on one host. If this host should be "
      "a member of the other cluster, rejoin it. An identical replica needs that cluster's CA: "
      "docs/replicas.md."},
