@@ -29,7 +29,10 @@ AgentConfig ConfigOf(const World& world, const Host& host) {
   config.store.when_down = world.has_key_cache ? "cached" : "refuse";
   config.encryption.accept_plain_update = true;
   if (world.policy.keks) config.encryption.kek = "file:" + world.directory + "/kek";
-  config.rotation.interval = Duration::Millis(world.rotation.interval_ms);
+  // An unsupported host runs this release's agent, which never waits for itself. Its own schedule
+  // must not hide whether the others wait for it.
+  const int64_t slowdown = host.capabilities == kRequiredCapabilities ? 1 : 1'000'000;
+  config.rotation.interval = Duration::Millis(world.rotation.interval_ms * slowdown);
   config.rotation.retire_after = Duration::Millis(world.rotation.retire_after_ms);
   return config;
 }
