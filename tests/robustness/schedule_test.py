@@ -1,5 +1,6 @@
 """A seed's schedule can be printed and replayed."""
 
+import pathlib
 import unittest
 
 from faults import Faults
@@ -13,6 +14,11 @@ class ScheduleTest(unittest.TestCase):
     def test_the_printed_text_gives_the_same_schedule(self):
         for seed, schedule in enumerate(SCHEDULES):
             self.assertEqual(Schedule.parse(str(schedule)), Schedule.from_seed(seed))
+
+    def test_the_saved_schedules_can_be_replayed(self):
+        lines = pathlib.Path(__file__).with_name("regressions.txt").read_text().splitlines()
+        self.assertTrue(lines)
+        self.assertEqual([str(Schedule.parse(line)) for line in lines], lines)
 
     def test_the_seeds_use_every_action(self):
         used = {step.action for schedule in SCHEDULES for step in schedule.steps}
