@@ -69,6 +69,10 @@ inline constexpr uint64_t kCapabilityGroupRules = 64;
 // The member takes its locks from the database. It keeps kCapabilityLeases and never answers, which
 // stops the others from naming voters.
 inline constexpr uint64_t kCapabilityDatabaseLocks = 128;
+// The member passes on the processes that it saw end.
+inline constexpr uint64_t kCapabilityEndedProcesses = 256;
+// As a voter, the member reports its clock, which gives fencing tokens a lower bound.
+inline constexpr uint64_t kCapabilityClockTokens = 512;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {
