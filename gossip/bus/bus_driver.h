@@ -1,4 +1,5 @@
 // Runs the bus machine for one node, real or simulated, and implements Topics on it.
+// Each of the bus_driver*.cc files has one job. The machine decides when messages may be missing.
 //
 // Ownership: shared. The host must stay valid until Stop(). Threads: any; every method takes the
 // node lock, and the host is called under it. Errors: see Topics and Node::Send.
@@ -20,6 +21,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/fork_watch.h"
+#include "gossip/bus/local_topics.h"
 #include "gossip/bus/topic_subscriber.h"
 #include "gossip/bus/topics.h"
 #include "gossip/node/node_callbacks.h"
@@ -118,10 +120,16 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
 
  private:
   class Handle;
-  struct LocalTopic {
-    std::vector<std::shared_ptr<TopicSubscriber>> subscribers;
-    bool is_ready = false;
-    absl::Status permission;  // an error while this node's rule forbids the subscription
+  enum class Leave : uint8_t {
+    kNotBegun,
+    kBegun,  // publishers are refused
+    kDone,   // the members have been told, and the subscriptions have ended
+  };
+  // What Finish() has promised. A publish can take it back in every phase of the leave.
+  enum class Promise : uint8_t {
+    kNone,
+    kGiven,    // the leave sends end marks
+    kRevoked,  // during the leave, which has yet to wait for the revocation
   };
   struct Waiter {
     std::function<bool()> condition;
@@ -130,7 +138,40 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
     std::function<Instant()> deadline{};  // when `then` runs even without the condition
   };
 
-  // The machine with the current time and member list.
+  // A longer wait could overflow a clock.
+  static constexpr std::chrono::milliseconds kWaitMax = std::chrono::hours(365 * 24);
+
+  static absl::Status NodeStopped();
+  static absl::Status NodeHasLeft();
+  static bus::Member BusMemberOf(const MemberInfo& member);
+
+  // bus_driver_publish.cc
+  // Whether other nodes seem to be running, and this node has met none.
+  bool HasUnmetMembers();
+  // Whether this node has published, and does not know yet who subscribes.
+  bool LacksSubscribers();
+  // Holds once everything that was published before this call is acknowledged.
+  std::function<bool()> FlushCondition();
+  void AwaitSubscriptions(std::chrono::milliseconds timeout);
+
+  // bus_driver_subscribe.cc
+  void Unsubscribe(const std::string& topic, const std::shared_ptr<TopicSubscriber>& subscriber);
+
+  // bus_driver_send.cc
+  void Perform(const bus::DeliverMessage& action);
+  void Perform(const bus::SendFinished& action);
+
+  // bus_driver_leave.cc
+  void CancelFinish();
+  // A step of the leave. `then` runs when `condition` holds, after `wait`, at `end`, or at a stop.
+  void ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
+                     std::function<void()> then);
+  void SendEndMarks(Instant end, const std::function<void()>& then);
+
+  // bus_driver.cc
+  // Gives the machine the current time and member list.
+  void UpdateMachine();
+  // The machine, after UpdateMachine().
   bus::Machine& Machine();
   void RefreshMembers();
   absl::Status CheckOwnRule(std::string_view pattern);
@@ -138,42 +179,23 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void UpdateJoinState();
   // Tells the subscriptions if this node has stopped being a member, or is one again.
   void UpdateMembership();
-  void ReportGap(const std::string& from, GapReason reason);
-  // Whether other nodes seem to be running, and this node has met none.
-  bool HasUnmetMembers();
-  // Whether this node has published, and does not know yet who subscribes.
-  bool LacksSubscribers();
-  // Holds once everything that was published before this call is acknowledged.
-  std::function<bool()> FlushCondition();
-  // A step of the leave. `then` runs when `condition` holds, after `wait`, at `end`, or at a stop.
-  void ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
-                     std::function<void()> then);
-  void SendEndMarks(Instant end, const std::function<void()>& then);
   // Steps at once after a pause, and later during a burst, so that the burst forms batches.
   void StepSoon();
   void StepLater();
   bool WriteStreams();
+  // Call it after each input to the gap rules. Their gaps overtake the machine's pending actions.
+  void DeliverRuleGaps();
   void PerformActions();
   void Perform(const bus::DialStream& action) { host_.Dial(action); }
   void Perform(const bus::CloseStream& action) { host_.Close(action.stream); }
-  void Perform(const bus::DeliverMessage& action);
-  void Perform(const bus::DeliverTopic& action);
-  void Perform(const bus::SendFinished& action);
+  void Perform(const bus::DeliverTopic& action) { local_.Deliver(action); }
   void Perform(const bus::NotifyUnreachable& action);
-  void Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delivery);
-  void PushReady(const std::string& topic, TopicSubscriber& subscriber);
-  void DeliverOwn(std::string_view topic, std::span<const std::string_view> payloads);
-  // Call it after `added` was pushed. Over the shared limit, the longest queues overflow.
-  void LimitUnreadBytes(const bus::Delivery& added);
-  size_t MeasureUnreadBytes() const;
-  void Unsubscribe(const std::string& topic, const std::shared_ptr<TopicSubscriber>& subscriber);
   // Blocks until `condition` holds or the node stops. False if it may not block, or no longer.
   bool Await(std::function<bool()> condition, Instant deadline);
   Instant Deadline(std::chrono::milliseconds timeout);
   // The end of `wait` from now, within `timeout`. It moves when a starting node learns how far the
   // members are. Call the result under the node lock.
   std::function<Instant()> MovingDeadline(bus::Wait wait, std::chrono::milliseconds timeout);
-  void AwaitSubscriptions(std::chrono::milliseconds timeout);
   bool MayBlock();
 
   const ForkGuard fork_;  // the application's calls check it before they take the lock
@@ -183,38 +205,38 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   const std::shared_ptr<CallbackRunner> runner_;
   const std::shared_ptr<MessageReceivers> receivers_;
   bus::Machine machine_;
-  const size_t unread_bytes_max_;
-  size_t unread_bytes_ = 0;  // an upper bound: the last measurement plus what was pushed since
-  Instant now_;
-  Instant last_call_;
-  Instant wake_at_ = Instant::Never();        // a much later step shows a pause
-  Instant second_gap_at_ = Instant::Never();  // of the last pause
+  LocalTopics local_;
+
+  // The life cycle.
+  Leave leave_ = Leave::kNotBegun;
+  Promise promise_ = Promise::kNone;
+  bool is_stopped_ = false;  // the host must no longer be called
+
+  // What the host has reported.
+  bool is_state_ready_ = false;     // the node has the members' state, and so their list
+  bool is_evicted_ = false;         // until the members accept the node again
+  bool has_name_conflict_ = false;  // another process uses the node's name
   std::optional<Instant> expects_members_until_;
+
+  // The machine's copy of the member list.
   // Set by the first use. Until then the bus keeps no member list and no timer.
   std::optional<BootId> boot_id_;
-  bool are_members_stale_ = true;
+  bool are_members_stale_ = true;      // the list has changed since RefreshMembers()
   std::optional<GroupRule> own_rule_;  // refreshed with the members
-  bool is_stepping_ = false;
-  bool is_step_due_ = false;
-  bool is_state_ready_ = false;
-  bool is_finished_ = false;  // no publish has followed Finish()
-  bool is_revoked_ = false;   // the leave has yet to wait for a revocation
-  bool is_leaving_ = false;
-  bool has_left_ = false;
-  bool is_evicted_ = false;
-  bool is_isolated_ = false;
-  bool is_minority_ = false;
-  bool has_name_conflict_ = false;
-  absl::Status membership_;  // why this node is no longer a member, or OK
-  std::atomic<bool> has_awaited_start_{false};
-  bool is_stopped_ = false;
-  std::map<std::string, LocalTopic, std::less<>> topics_;  // by pattern
-  bus::PatternIndex index_;
-  std::map<uint64_t, std::function<void(absl::Status)>> sends_;
+
+  // Stepping.
+  Instant now_;                     // of the last UpdateMachine()
+  Instant last_call_;               // of StepSoon()
+  bool is_stepping_ = false;        // an action can call Step() again
+  bool is_step_due_ = false;        // the host has been asked for a step at once
+  std::vector<bus::Frame> frames_;  // reused
   std::map<uint64_t, Waiter> waiters_;
   uint64_t next_waiter_ = 0;
-  std::vector<bus::Frame> frames_;  // reused
-  TopicStats stats_;
+
+  // The application's messages.
+  uint64_t published_ = 0;
+  std::atomic<bool> has_awaited_start_{false};  // only the first Publish() waits for subscriptions
+  std::map<uint64_t, std::function<void(absl::Status)>> sends_;  // each `done`, by message id
 };
 
 }  // namespace sotto

@@ -690,6 +690,7 @@ Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
 
 Instant Machine::Step() {
   writable_.clear();
+  gap_rules_.Step(now_);
   for (const auto& [session, peer] : active_) peer->round_trip = round_trip_to_(peer->name);
   Instant next = std::min({StepReady(), StepStart()});
   NotifyUnreachable notice;

@@ -24,6 +24,7 @@
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
+#include "gossip/protocol/bus/gap_rules.h"
 #include "gossip/protocol/bus/peer.h"
 #include "gossip/protocol/bus/publisher.h"
 #include "gossip/protocol/bus/start_phase.h"
@@ -62,10 +63,6 @@ struct DialStream {
 };
 struct CloseStream {
   StreamId stream = 0;
-};
-struct DeliverTopic {
-  std::string topic;  // a pattern; empty: to every subscription
-  DeliveryRef delivery;
 };
 // Answer with FinishMessage.
 struct DeliverMessage {
@@ -125,6 +122,8 @@ class Machine {
   void Unsubscribe(const std::string& topic);
   // A gap for each member that is dead or does not serve the subscription to `topic`.
   std::vector<DeliveryRef> GapsBeforeReady(const std::string& topic) const;
+  // Step() also steps the rules. Take their gaps before the actions.
+  GapRules& gap_rules() { return gap_rules_; }
   // The member whose queue is full, or null if the topic has room.
   const std::string* FindBlocker(std::string_view topic) const;
   void Publish(std::string_view topic, std::span<const std::string_view> payloads);
@@ -217,6 +216,7 @@ class Machine {
   bool has_forgotten_subscribers_ = false;
 
   Subscriptions subscriptions_;
+  GapRules gap_rules_{subscriptions_};
   uint64_t received_ = 0;
   Publisher publisher_;
   StartPhase start_;

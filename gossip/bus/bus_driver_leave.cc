@@ -1,0 +1,70 @@
+// BusDriver: Finish() and the steps of a leave.
+#include <algorithm>
+#include <utility>
+
+#include "gossip/bus/bus_driver.h"
+
+namespace sotto {
+
+void BusDriver::Finish() {
+  if (fork_.InChild()) return;
+  const std::lock_guard lock(*lock_);
+  // The leave may already have refused a message.
+  if (leave_ == Leave::kNotBegun) promise_ = Promise::kGiven;
+}
+
+void BusDriver::CancelFinish() {
+  if (promise_ != Promise::kGiven || is_stopped_) return;
+  promise_ = leave_ == Leave::kNotBegun ? Promise::kNone : Promise::kRevoked;
+  Machine().RevokeEndMarks();
+  Step();
+}
+
+void BusDriver::BeginLeave(std::chrono::milliseconds timeout,
+                           const std::function<void(absl::Status)>& done) {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_) return done(NodeStopped());
+  if (leave_ == Leave::kNotBegun) leave_ = Leave::kBegun;
+  if (!local_.membership().ok()) return done(absl::OkStatus());
+  // A frozen subscriber can use up the flush's time, and the others still need their marks.
+  const Instant end = Deadline(std::min(timeout, kWaitMax) * 3 / 2);
+  ContinueLeave(FlushCondition(), bus::kDrainWait, Deadline(timeout), [this, end, done] {
+    SendEndMarks(end, [this, done] { done(is_stopped_ ? NodeStopped() : absl::OkStatus()); });
+  });
+}
+
+void BusDriver::ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
+                              std::function<void()> then) {
+  const std::chrono::milliseconds timeout((end - host_.Now()).millis());
+  if (timeout.count() <= 0 || condition()) return then();
+  waiters_[next_waiter_++] = {std::move(condition), std::move(then), true,
+                              MovingDeadline(wait, timeout)};
+  StepLater();
+}
+
+void BusDriver::SendEndMarks(Instant end, const std::function<void()>& then) {
+  if (is_stopped_ || !local_.membership().ok() || promise_ != Promise::kGiven) return then();
+  Machine().AppendEndMarks();
+  Step();
+  ContinueLeave([this] { return machine_.AreEndMarksAcknowledged(); }, bus::kEndMarkWait, end,
+                [this, end, then] { AwaitRevocation(end, then); });
+}
+
+void BusDriver::AwaitRevocation(Instant end, const std::function<void()>& then) {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_ || promise_ != Promise::kRevoked) return then();
+  promise_ = Promise::kNone;
+  const auto has_arrived = [this] { return machine_.AreEndMarksAcknowledged(); };
+  if (has_arrived()) return then();
+  // A subscriber may have only the mark. All get a gap by gossip, unless this node has left.
+  Perform(bus::NotifyUnreachable{});
+  ContinueLeave(has_arrived, bus::kEndMarkWait, end, then);
+}
+
+void BusDriver::OnLeft() {
+  const std::lock_guard lock(*lock_);
+  leave_ = Leave::kDone;
+  UpdateMembership();
+}
+
+}  // namespace sotto
