@@ -21,6 +21,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/fork_watch.h"
+#include "gossip/bus/client_topics.h"
 #include "gossip/bus/local_topics.h"
 #include "gossip/bus/topic_subscriber.h"
 #include "gossip/bus/topics.h"
@@ -64,7 +65,7 @@ absl::Status CheckSend(std::string_view member, const std::optional<MemberInfo>&
 // The status that Send() returns for an outcome.
 absl::Status SendStatus(bus::Outcome outcome, const std::string& member, const std::string& why);
 
-class BusDriver final : public Topics, public std::enable_shared_from_this<BusDriver> {
+class BusDriver final : public ClientTopics, public std::enable_shared_from_this<BusDriver> {
  public:
   BusDriver(BusHost& host, std::string name, std::shared_ptr<std::recursive_mutex> lock,
             std::shared_ptr<CallbackRunner> runner, std::shared_ptr<MessageReceivers> receivers,
@@ -82,6 +83,9 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   std::vector<std::string> Subscribers(std::string_view topic) override;
   TopicStats Stats() override;
   void Finish() override;
+  void ReportLoss(std::string_view topic) override;
+  void BlockFinish(bool is_blocked) override;
+  bool IsFinished() override;
   // See bus::Machine.
   std::vector<std::string> UnreachableMembers();
   absl::Status CheckNotEvicted();
@@ -210,7 +214,8 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // The life cycle.
   Leave leave_ = Leave::kNotBegun;
   Promise promise_ = Promise::kNone;
-  bool is_stopped_ = false;  // the host must no longer be called
+  bool is_finish_blocked_ = false;  // a client of sottod may still publish
+  bool is_stopped_ = false;         // the host must no longer be called
 
   // What the host has reported.
   bool is_state_ready_ = false;     // the node has the members' state, and so their list
@@ -235,6 +240,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
 
   // The application's messages.
   uint64_t published_ = 0;
+  bool has_reported_loss_ = false;  // the subscribers need that gap as they need a message
   std::atomic<bool> has_awaited_start_{false};  // only the first Publish() waits for subscriptions
   std::map<uint64_t, std::function<void(absl::Status)>> sends_;  // each `done`, by message id
 };

@@ -10,7 +10,20 @@ void BusDriver::Finish() {
   if (fork_.InChild()) return;
   const std::lock_guard lock(*lock_);
   // The leave may already have refused a message.
-  if (leave_ == Leave::kNotBegun) promise_ = Promise::kGiven;
+  if (leave_ == Leave::kNotBegun && !is_finish_blocked_) promise_ = Promise::kGiven;
+}
+
+bool BusDriver::IsFinished() {
+  if (fork_.InChild()) return false;
+  const std::lock_guard lock(*lock_);
+  return promise_ == Promise::kGiven;
+}
+
+void BusDriver::BlockFinish(bool is_blocked) {
+  if (fork_.InChild()) return;
+  const std::lock_guard lock(*lock_);
+  is_finish_blocked_ = is_blocked;
+  if (is_blocked) CancelFinish();
 }
 
 void BusDriver::CancelFinish() {

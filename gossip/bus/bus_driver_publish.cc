@@ -85,6 +85,19 @@ absl::Status BusDriver::Publish(std::string_view topic, std::string_view payload
   return status;
 }
 
+void BusDriver::ReportLoss(std::string_view topic) {
+  if (fork_.InChild()) return;
+  const std::lock_guard lock(*lock_);
+  CancelFinish();
+  if (is_stopped_) return;
+  // The node would have refused these messages.
+  if (!topic.empty() && (!IsValidTopic(topic) || !CheckOwnRule(topic).ok())) return;
+  Machine().ReportLoss(topic);
+  has_reported_loss_ = true;
+  local_.ReportOwnLoss(name_, topic);
+  StepSoon();
+}
+
 void BusDriver::WhenRoom(std::string_view topic, std::function<void()> callback) {
   if (fork_.InChild()) return;
   const std::lock_guard lock(*lock_);
@@ -101,7 +114,7 @@ bool BusDriver::HasUnmetMembers() {
 }
 
 bool BusDriver::LacksSubscribers() {
-  if (published_ == 0) return false;
+  if (published_ == 0 && !has_reported_loss_) return false;
   return Machine().AwaitsSubscriptions() || HasUnmetMembers();
 }
 

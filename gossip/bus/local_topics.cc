@@ -81,6 +81,19 @@ void LocalTopics::DeliverOwn(const std::string& from, std::string_view topic,
   if (delivery) LimitUnreadBytes(*delivery);
 }
 
+void LocalTopics::ReportOwnLoss(const std::string& from, std::string_view topic) {
+  if (!membership_.ok()) return;
+  const auto gap = std::make_shared<const bus::Delivery>(
+      bus::Delivery{from, nullptr, GapReason::kLateSubscription});
+  for (const auto& [pattern, local] : topics_) {
+    if (!local.permission.ok() || !bus::LossAffects(pattern, topic)) continue;
+    for (const auto& subscriber : local.subscribers) {
+      if (subscriber->includes_own()) Push(*subscriber, gap);
+    }
+  }
+  LimitUnreadBytes(*gap);
+}
+
 void LocalTopics::Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delivery) {
   unread_bytes_ += sizeof(bus::DeliveryRef);
   if (delivery->gap) ++gaps_;

@@ -1,6 +1,7 @@
 // The rules of topics, one at a time, in virtual time.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <stdexcept>
@@ -558,6 +559,77 @@ TEST_F(BusInputsTest, OnlyTheEndOfIsolationOrMinorityIsAGap) {
     EXPECT_EQ(Lines{":overflow"}, ReadAfter(EventKind::kReconnected));
     EXPECT_EQ(Lines{}, ReadAfter(EventKind::kReconnected));
   }
+}
+
+class ClientLossTest : public BusInputsTest {
+ protected:
+  Lines Gap() const { return {world_.name(0) + ":late_subscription"}; }
+
+  std::unique_ptr<TopicSubscription> Open(uint32_t node, std::string_view topic,
+                                          SubscribeOptions options = {}) {
+    auto subscription = bus_.At(node).Subscribe(topic, nullptr, std::move(options)).value();
+    world_.RunFor(Duration::Seconds(2));
+    Read(*subscription);
+    return subscription;
+  }
+
+  void Leave() {
+    bus_.At(0).BeginLeave(
+        1s, [this](const absl::Status&) { world_.After(Duration(), [this] { world_.Leave(0); }); });
+    world_.RunFor(Duration::Seconds(3));
+  }
+};
+
+TEST_F(ClientLossTest, ReachesOnlyTheSubscriptionsThatWouldHaveGotTheMessages) {
+  const auto own = Open(0, "t");
+  const auto others_only = Open(0, "t", {.include_own = false});
+  const auto prefix = Open(1, "t", {.prefix = true});
+  const auto unrelated = Open(1, "u");
+  const auto own_unrelated = Open(0, "u");
+  for (const std::string_view topic : {"t", ""}) {
+    bus_.At(0).ReportLoss(topic);
+    world_.RunFor(Duration::Seconds(1));
+    for (auto* affected : {subscription_.get(), own.get(), prefix.get()}) {
+      EXPECT_EQ(Gap(), Read(*affected));
+    }
+    EXPECT_EQ(topic.empty() ? Gap() : Lines{}, Read(*unrelated));
+    EXPECT_EQ(topic.empty() ? Gap() : Lines{}, Read(*own_unrelated));
+    EXPECT_EQ(Lines{}, Read(*others_only));
+  }
+  EXPECT_EQ(0u, bus_.At(0).Stats().published);
+  const auto later = bus_.At(1).Subscribe("v", nullptr, {}).value();
+  world_.RunFor(Duration::Seconds(2));
+  EXPECT_EQ(Lines{"ready"}, Read(*later));
+}
+
+TEST_F(ClientLossTest, ReachesASubscriptionThatThePublisherDoesNotKnowYet) {
+  for (const std::string_view topic : {"u", ""}) {
+    const auto fresh = bus_.At(1).Subscribe(topic.empty() ? "v" : topic, nullptr, {}).value();
+    bus_.At(0).ReportLoss(topic);
+    world_.RunFor(Duration::Seconds(2));
+    EXPECT_EQ(1, std::ranges::count(Read(*fresh), Gap().front())) << topic;
+  }
+}
+
+TEST_F(ClientLossTest, CancelsFinishAndPrecedesALaterEndMark) {
+  bus_.At(0).Finish();
+  EXPECT_TRUE(bus_.At(0).IsFinished());
+  bus_.At(0).ReportLoss("t");
+  EXPECT_FALSE(bus_.At(0).IsFinished());
+  bus_.At(0).Finish();
+  Leave();
+  EXPECT_EQ(Gap(), ReadAfter(EventKind::kLeft));
+}
+
+TEST_F(ClientLossTest, ACancelledFinishMakesTheLeaveAGap) {
+  bus_.At(0).Finish();
+  bus_.At(0).BlockFinish(true);
+  bus_.At(0).Finish();
+  bus_.At(0).BlockFinish(false);
+  Leave();
+  EXPECT_EQ(Lines{world_.name(0) + ":sender_gone"}, ReadAfter(EventKind::kLeft));
+  bus_.At(0).Finish();
+  EXPECT_FALSE(bus_.At(0).IsFinished());
 }
 
 TEST_F(FarTopicsTest, AFinishedLeaveIsNoGap) {

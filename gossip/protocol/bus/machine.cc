@@ -319,6 +319,14 @@ void Machine::Publish(std::string_view topic, std::span<const std::string_view> 
   }
 }
 
+void Machine::ReportLoss(std::string_view topic) {
+  const bool must_ask = start_.OnLoss(now_);
+  publisher_.NoteLoss(now_, topic);
+  for (auto& [boot_id, peer] : peers_) {
+    if (publisher_.AppendLoss(now_, peer, topic) || must_ask) Activate(peer);
+  }
+}
+
 void Machine::AppendEndMarks() {
   for (auto& [boot_id, peer] : peers_) {
     const Interest& interest = peer.in.interest;

@@ -127,6 +127,8 @@ class Machine {
   // The member whose queue is full, or null if the topic has room.
   const std::string* FindBlocker(std::string_view topic) const;
   void Publish(std::string_view topic, std::span<const std::string_view> payloads);
+  // Gives the subscribers of `topic`, or of all topics if it is empty, a gap.
+  void ReportLoss(std::string_view topic);
   // Tells each subscriber that has acknowledged all messages that no more follow.
   void AppendEndMarks();
   void RevokeEndMarks();

@@ -136,4 +136,26 @@ std::span<Peer* const> Publisher::Publish(Instant now, std::string_view topic,
   return subscribers;
 }
 
+void Publisher::NoteLoss(Instant now, std::string_view topic) {
+  if (!topic.empty()) return NotePublished(now, topic);
+  last_published_cleared_ = now;
+}
+
+bool Publisher::AppendLoss(Instant now, Peer& peer, std::string_view topic) const {
+  if (!topic.empty() && !peer.MayUse(topic)) return false;
+  bool is_affected = false;
+  for (const std::string& pattern : peer.in.interest.topics) {
+    if (!LossAffects(pattern, topic)) continue;
+    is_affected = true;
+    if (!peer.takes_messages()) {
+      peer.out.log.Skip(now);
+      break;
+    }
+    peer.out.log.Trim(limits_.queue_bytes);
+    // Every subscription is older than a message of age zero, so the peer reports a gap.
+    peer.out.log.AppendLastPublished(now, pattern, {});
+  }
+  return is_affected;
+}
+
 }  // namespace sotto::bus

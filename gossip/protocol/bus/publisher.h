@@ -19,6 +19,11 @@
 
 namespace sotto::bus {
 
+// Whether a loss on `topic` concerns a subscription. An empty topic stands for all.
+inline bool LossAffects(std::string_view pattern, std::string_view topic) {
+  return topic.empty() || PatternMatches(pattern, topic);
+}
+
 class Publisher {
  public:
   explicit Publisher(const Limits& limits) : limits_(limits) {}
@@ -36,6 +41,10 @@ class Publisher {
   // Returns the subscribers.
   std::span<Peer* const> Publish(Instant now, std::string_view topic,
                                  std::span<const std::string_view> payloads);
+  // Gives a gap to the subscriptions that this node learns of later, if they are older than `now`.
+  void NoteLoss(Instant now, std::string_view topic);
+  // Gives a gap to the peer's known subscriptions. False if the loss concerns none.
+  bool AppendLoss(Instant now, Peer& peer, std::string_view topic) const;
 
  private:
   // The result of the last lookup in `subscribers_`.

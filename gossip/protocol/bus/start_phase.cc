@@ -43,6 +43,11 @@ bool StartPhase::OnPublish(Instant now, std::string_view topic,
   return !std::exchange(is_asking_, true);
 }
 
+bool StartPhase::OnLoss(Instant now) {
+  backlog_.reset();
+  return OnPublish(now, {}, {});
+}
+
 Instant StartPhase::Step(Instant now, bool awaits_members, Duration round_trip) {
   if (join_state_ == JoinState::kJoined && !awaits_members) {
     End();

@@ -42,6 +42,8 @@ class StartPhase {
 
   // True if the node must now ask the members for their subscriptions.
   bool OnPublish(Instant now, std::string_view topic, std::span<const std::string_view> payloads);
+  // The same for a loss. It drops the backlog, which would look complete.
+  bool OnLoss(Instant now);
   // Call it while is_asking(). It returns when to call it again at the latest.
   Instant Step(Instant now, bool awaits_members, Duration round_trip);
 

@@ -1,0 +1,33 @@
+// What sottod needs of a node's topics, because it publishes for other processes: its clients.
+//
+// Ownership: it belongs to the node. Threads: any; no call waits. Errors: none. After the node has
+// stopped, the calls do nothing.
+#ifndef SOTTO_GOSSIP_BUS_CLIENT_TOPICS_H_
+#define SOTTO_GOSSIP_BUS_CLIENT_TOPICS_H_
+
+#include <string_view>
+
+#include "gossip/bus/topics.h"
+
+namespace sotto {
+
+class Node;
+
+class ClientTopics : public Topics {
+ public:
+  // A client may have lost messages of `topic`, or of all topics if it is empty. Each subscription
+  // that would have got them gets a gap from this node (GapReason::kLateSubscription).
+  // Like a message, the gap cancels an earlier Finish(), and Flush() and Leave() wait for it.
+  virtual void ReportLoss(std::string_view topic) = 0;
+  // With true, it takes back the promise of Finish(), as a publish does. Finish() then does nothing
+  // until a call with false.
+  virtual void BlockFinish(bool is_blocked) = 0;
+  // Whether that promise stands. Finish() also does nothing once the leave has begun.
+  virtual bool IsFinished() = 0;
+};
+
+ClientTopics& ClientTopicsOf(Node& node);
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_BUS_CLIENT_TOPICS_H_
