@@ -1,5 +1,6 @@
 #include "gossip/wire/lease_codec.h"
 
+#include <algorithm>
 #include <cstdint>
 
 #include "gossip/base/member.h"
@@ -19,14 +20,28 @@ uint32_t ToMillis(Duration time) {
 
 template <typename Proto>
 void PutWaitNames(const WaitNames& names, Proto* out) {
-  if (names) out->mutable_wait_names()->mutable_hashes()->Add(names->begin(), names->end());
+  if (!names) return;
+  wire::LeaseNames* entry = out->mutable_wait_names();
+  const bool has_waits =
+      std::ranges::any_of(*names, [](const auto& name) { return name.second < kWholeWait; });
+  for (const auto& [hash, wait] : *names) {
+    entry->add_hashes(hash);
+    if (has_waits) entry->add_waits_ms(ToMillis(wait));
+  }
 }
 
 template <typename Proto>
 WaitNames GetWaitNames(const Proto& in, size_t limit) {
   const auto& hashes = in.wait_names().hashes();
   if (!in.has_wait_names() || static_cast<size_t>(hashes.size()) > limit) return {};
-  return std::set<uint32_t>(hashes.begin(), hashes.end());
+  const auto& waits_ms = in.wait_names().waits_ms();
+  const bool has_waits = waits_ms.size() == hashes.size();
+  NameWaits names;
+  for (int i = 0; i < hashes.size(); ++i) {
+    const Duration wait = has_waits ? Duration::Millis(waits_ms[i]) : kWholeWait;
+    AddWait(hashes[i], std::min(wait, kWholeWait), names);
+  }
+  return names;
 }
 
 uint64_t EncodeUser(User user) { return user ? uint64_t{*user} + 1 : 0; }

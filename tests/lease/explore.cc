@@ -186,9 +186,9 @@ void ExpectRecovery(World& world) {
   if (violation != nullptr) world.Fail(violation);
 }
 
-// More names than a list has room for, so new voters must fetch them.
-void HoldManyNames(World& world) {
-  for (size_t i = 0; i <= kWaitNamesMax; ++i) {
+// Their TTL is the longest. New voters must fetch the names if a list has no room for them.
+void HoldOtherNames(World& world, size_t count) {
+  for (size_t i = 0; i < count; ++i) {
     world.Do(0, [i](Machine& m, uint64_t op) {
       m.holder().Acquire(op, std::to_string(i), Duration::Seconds(15), {});
     });
@@ -208,7 +208,7 @@ void RunFaults(World& world, Duration calm) {
     world.After(Millis(rng, 20), [&world, host] { world.Do(host, NameVoters(world, false)); });
   }
   world.RunFor(calm);
-  if (rng.Chance(1, 3)) HoldManyNames(world);
+  HoldOtherNames(world, rng.Chance(1, 3) ? kWaitNamesMax + 1 : rng.Below(2));
   world.network() = {.loss_percent = rng.Below(3) * 10,
                      .duplicate_percent = rng.Below(2) * 10,
                      .slow_percent = rng.Below(4) * 15,

@@ -139,7 +139,7 @@ void ListChanger::Prepare() {
   next_ = {.rank = list.rank.Next(),
            .voters = WantedVoters(),
            .lineages = list.lineages,
-           .wait_names = std::set<uint32_t>()};
+           .wait_names = NameWaits()};
   accepted_ballot_ = 0;
   accepted_.reset();
   highest_ballot_ = std::max(highest_ballot_, voter_.state().promised);

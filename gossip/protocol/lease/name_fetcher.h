@@ -7,7 +7,6 @@
 #define SOTTO_GOSSIP_PROTOCOL_LEASE_NAME_FETCHER_H_
 
 #include <cstdint>
-#include <set>
 #include <string>
 
 #include "gossip/base/time.h"
@@ -34,7 +33,7 @@ class NameFetcher {
   bool is_fetching_ = false;
   Round round_;
   uint32_t complete_until_ = 0;  // no reply of this round omits a hash up to this one
-  std::set<uint32_t> names_;
+  NameWaits names_;
 };
 
 }  // namespace sotto::lease

@@ -4,6 +4,7 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_VALUES_H_
 #define SOTTO_GOSSIP_PROTOCOL_LEASE_VALUES_H_
 
+#include <algorithm>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -40,11 +41,20 @@ static_assert(kApplicationNamesMax < kNamesMax, "applications must leave names f
 // The user ID of an application on its host. Unset: an operator, or a release before 0.4.0.
 using User = std::optional<uint32_t>;
 
-// Hashes of the lease names that a wait applies to. Unset: it applies to all names.
-using WaitNames = std::optional<std::set<uint32_t>>;
+// How long each name waits, by its hash. No name waits longer than its list.
+using NameWaits = std::map<uint32_t, Duration>;
+inline constexpr Duration kWholeWait = kTtlMax;
+// The lease names that a wait applies to. Unset: all names get the whole wait.
+using WaitNames = std::optional<NameWaits>;
+
+inline void AddWait(uint32_t hash, Duration wait, NameWaits& waits) {
+  waits[hash] = std::max(waits[hash], wait);
+}
 
 inline void AddWaitNames(const WaitNames& more, WaitNames& names) {
-  if (names && more) names->insert(more->begin(), more->end());
+  if (names && more) {
+    for (const auto& [hash, wait] : *more) AddWait(hash, wait, *names);
+  }
   if (!more || (names && names->size() > kWaitNamesMax)) names.reset();
 }
 

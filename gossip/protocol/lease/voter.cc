@@ -50,7 +50,7 @@ Instant Voter::changing_since() const {
   return VotingState() == Verdict::kChanging ? changing_since_ : Instant::Never();
 }
 
-// A new list waits for the longest TTL in use before it frees a lease that nobody renews. Such a
+// With many names, a new list frees a lease that nobody renews after the longest TTL in use. Such a
 // lease with a shorter TTL therefore expires first. Later grants do not count, so the pause ends.
 bool Voter::IsRestorationPaused(const std::string& member, Instant lost_by) const {
   Duration longest;
@@ -350,9 +350,9 @@ Verdict Voter::OnSetMinGeneration(const Message& request, Message* reply) {
 // The reply waits until the new list is stored, so this host grants nothing more under the old one.
 Verdict Voter::OnHeldNames(const Message& request, Message* reply) const {
   if (!retired_names_) return Verdict::kNotVoter;
-  std::set<uint32_t>& page = reply->wait_names.emplace();
-  for (const uint32_t hash : *retired_names_) {
-    if (hash >= request.token && page.size() < kWaitNamesPerPage) page.insert(hash);
+  NameWaits& page = reply->wait_names.emplace();  // it has no room for each name's own wait
+  for (const auto& [hash, wait] : *retired_names_) {
+    if (hash >= request.token && page.size() < kWaitNamesPerPage) page[hash] = kWholeWait;
   }
   return Verdict::kYes;
 }
@@ -395,17 +395,37 @@ uint64_t Voter::HighestOfAll() const {
   return highest;
 }
 
-Duration Voter::WaitLeft() const { return std::max(Duration(), wait_ends_ - ctx_.now); }
+Duration Voter::WaitLeft() const { return RestOf(kWholeWait); }
+
+Duration Voter::RestOf(Duration wait) const {
+  const Duration shorter_by = std::max(Duration(), list().wait - wait);
+  return std::max(Duration(), wait_ends_ - ctx_.now - shorter_by);
+}
 
 Duration Voter::WaitLeftFor(const std::string& name) const {
-  const WaitNames& names = wait_names_;
-  const bool was_free = names && !names->contains(HashOfName(name));
-  return was_free || moved_.contains(name) ? Duration() : WaitLeft();
+  if (moved_.contains(name)) return {};
+  if (!wait_names_) return WaitLeft();
+  const auto found = wait_names_->find(HashOfName(name));
+  return found == wait_names_->end() ? Duration() : RestOf(found->second);
+}
+
+WaitNames Voter::WaitingNames() const {
+  if (!wait_names_) return WaitLeft() > Duration() ? WaitNames() : NameWaits();
+  NameWaits names;
+  for (const auto& [hash, wait] : *wait_names_) {
+    if (RestOf(wait) > Duration()) names[hash] = RestOf(wait);
+  }
+  return names;
+}
+
+void Voter::AddHeldNames(NameWaits& names) const {
+  for (const auto& [name, grant] : state_.grants) {
+    if (FindLive(name)) AddWait(HashOfName(name), grant.ttl, names);
+  }
 }
 
 WaitNames Voter::UnmovedNames() const {
-  if (WaitLeft() == Duration()) return std::set<uint32_t>();
-  WaitNames names = wait_names_;
+  WaitNames names = WaitingNames();
   if (!names) return names;
   for (const std::string& name : moved_) {
     const auto running = running_.find(name);
@@ -417,10 +437,8 @@ WaitNames Voter::UnmovedNames() const {
 }
 
 WaitNames Voter::NamesInUse() const {
-  WaitNames names = WaitLeft() > Duration() ? wait_names_ : std::set<uint32_t>();
-  for (const auto& [name, grant] : state_.grants) {
-    if (names && FindLive(name)) names->insert(HashOfName(name));
-  }
+  WaitNames names = WaitingNames();
+  if (names) AddHeldNames(*names);
   return names;
 }
 
@@ -428,9 +446,7 @@ WaitNames Voter::NamesInUse() const {
 bool Voter::IsRoomReserved(const Message& request) const {
   WaitNames names = UnmovedNames();
   if (!names || names->empty()) return false;
-  for (const auto& [name, grant] : state_.grants) {
-    if (FindLive(name)) names->insert(HashOfName(name));
-  }
+  AddHeldNames(*names);
   return names->size() >= (request.user ? kApplicationNamesMax : kNamesMax);
 }
 

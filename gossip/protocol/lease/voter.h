@@ -34,7 +34,7 @@ class Voter {
   Duration WaitLeft() const;
   bool WaitsForAllNames() const { return !wait_names_ && WaitLeft() > Duration(); }
   // `names` must include every name that may be held under an earlier list.
-  void LimitWaitTo(std::set<uint32_t> names) { wait_names_ = std::move(names); }
+  void LimitWaitTo(NameWaits names) { wait_names_ = std::move(names); }
 
   // `lost_by` is a time at which the member had already lost its state.
   bool IsRestorationPaused(const std::string& member, Instant lost_by) const;
@@ -94,6 +94,11 @@ class Voter {
   Verdict VotingState() const;
   bool MayRenewDuringChange(const Message& request) const;
   Duration WaitLeftFor(const std::string& name) const;
+  // What is left of a wait that began together with the list's.
+  Duration RestOf(Duration wait) const;
+  // The names that still wait, each with the rest of its wait.
+  WaitNames WaitingNames() const;
+  void AddHeldNames(NameWaits& names) const;
   // The names whose holders under an earlier list may not have moved to this one.
   WaitNames UnmovedNames() const;
   // The names that may be held under this list or an earlier one.

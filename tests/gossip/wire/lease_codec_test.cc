@@ -45,11 +45,11 @@ TEST(LeaseCodecTest, TheLargestMessagesFitIntoADatagram) {
   }
   Message promise = messages[1];
   promise.name.clear();
-  std::set<uint32_t> names;
-  for (uint32_t hash = 0; hash < kWaitNamesMax; ++hash) names.insert(hash);
+  NameWaits names;
+  for (uint32_t hash = 0; hash < kWaitNamesMax; ++hash) names[hash] = kTtlMax / 2;
   promise.wait_names = promise.proposal.emplace(LargestList()).wait_names = names;
   messages.push_back(promise);
-  for (uint32_t hash = 0; hash < kWaitNamesPerPage; ++hash) names.insert(hash);
+  for (uint32_t hash = 0; hash < kWaitNamesPerPage; ++hash) names[hash] = kWholeWait;
   messages.emplace_back(LargestReply()).wait_names = names;
   messages.push_back({.kind = Kind::kHeldNames, .token = UINT32_MAX});
   for (const Message& message : messages) {
@@ -61,7 +61,8 @@ TEST(LeaseCodecTest, TheLargestMessagesFitIntoADatagram) {
 
 TEST(LeaseCodecTest, AWaitForNoNameDiffersFromAWaitForAll) {
   for (const WaitNames& names :
-       {WaitNames(), WaitNames(std::set<uint32_t>()), WaitNames(std::set{7U})}) {
+       {WaitNames(), WaitNames(NameWaits()), WaitNames(NameWaits{{7, kWholeWait}}),
+        WaitNames(NameWaits{{7, kWholeWait}, {9, kTtlMin}})}) {
     EXPECT_EQ(DecodeMessage(EncodeMessage({.wait_names = names})).value().wait_names, names);
   }
 }

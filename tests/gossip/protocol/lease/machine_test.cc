@@ -516,6 +516,36 @@ TEST_F(LeaseMachineTest, AChangeDelaysOnlyHeldNamesAndTheirHoldersMayRestart) {
   EXPECT_EQ(ListLeases(4).voters.at(0).verdict, Verdict::kYes);
 }
 
+// Voter c is down, and only voter a has recorded the request for "job" when the change begins.
+TEST_F(LeaseMachineTest, AGrantThatAChangeInterruptsWaitsOnlyForItsOwnTtl) {
+  NameThree();
+  world_.Crash(2);
+  MoveAway(3, 600);
+  world_.Do(4, [](Machine& m, uint64_t op) { m.holder().AcquireAndRenew(op, "vip", kTtlMax); });
+  world_.network().drops = [](size_t, size_t to, const Message& m) {
+    return to == 1 && m.kind == Kind::kAcquire && m.name == "job";
+  };
+  const auto waiter = AcquireAndRenew(3);
+  ASSERT_EQ(world_.host(0).disk.grants["job"].member, "d");
+  ASSERT_EQ(Name(0, {"a", "e", "f"}).outcome, Outcome::kOk);
+  ASSERT_FALSE(waiter->grant);
+  world_.RunFor(kTtlMin + kSecond * 3);
+  EXPECT_TRUE(waiter->grant);
+}
+
+TEST_F(LeaseMachineTest, AfterAChangeEachAbandonedLeaseWaitsForItsOwnTtl) {
+  NameThree();
+  Acquire(3, "short", {}, kSecond * 5);
+  Acquire(3, "long", {}, kSecond * 20);
+  ASSERT_EQ(Name(3, {"f"}).outcome, Outcome::kOk);
+  world_.Crash(5);
+  world_.Start(5);
+  EXPECT_EQ(Acquire(4, "short", kSecond * 4).outcome, Outcome::kWaiting);
+  EXPECT_EQ(Acquire(4, "short", kSecond * 2).outcome, Outcome::kOk);
+  EXPECT_EQ(Acquire(4, "long", kSecond * 13).outcome, Outcome::kWaiting);
+  EXPECT_EQ(Acquire(4, "long", kSecond * 3).outcome, Outcome::kOk);
+}
+
 TEST_F(LeaseMachineTest, AChangeWithManyHeldNamesProtectsThemAll) {
   NameThree();
   for (size_t i = 0; i <= kWaitNamesMax; ++i) Acquire(3, std::to_string(i), {}, kTtlMax);
