@@ -59,7 +59,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     std::function<void(VoterChange, Done, BeginChange)> guard_change{};
     // Called once if requests keep failing with LOCK_NO_VOTERS. May be null.
     std::function<void(const std::string& lock, const absl::Status&)> warn{};
-    std::string no_voters_advice{};  // replaces the general advice for that code
+    std::string no_voters_advice{};      // replaces the general advice for that code
+    std::function<int64_t()> unix_ms{};  // the time of day, for tokens. Null: they count from 1.
   };
 
   LeaseDriver(const Host& host, const lease::StoredState& state);  // with the voters' engine

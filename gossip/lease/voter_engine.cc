@@ -12,6 +12,13 @@
 namespace sotto {
 namespace {
 
+// COMPAT(0.9.0): a member that is known only from an accusation has announced no capabilities.
+bool IsLiveWithoutClock(const MemberInfo& member) {
+  return (member.state == MemberState::kAlive || member.state == MemberState::kSuspect) &&
+         !member.claims->addresses.empty() &&
+         (member.claims->capabilities & kCapabilityClockTokens) == 0;
+}
+
 // The member table may have dropped an evicted voter, so the result includes such voters too.
 std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease::VoterList& list) {
   const auto is_evicted = [&host](const std::string& name) {
@@ -29,7 +36,7 @@ std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease
     peers.push_back(
         {member.name, has_left,
          member.state == MemberState::kForgotten || (is_down && is_evicted(member.name)),
-         IsLimitedMember(*view, member)});
+         IsLimitedMember(*view, member), IsLiveWithoutClock(member)});
   }
   for (const std::string& name : unlisted) {
     if (is_evicted(name)) peers.push_back({.name = name, .is_forgotten = true});
@@ -44,6 +51,7 @@ class VoterEngine final : public LeaseEngine {
         machine_(
             host_.name, [this] { return LeasePeersOf(host_, machine_.list()); }, std::move(state),
             host_.seed, host_.now()) {
+    if (host_.unix_ms) machine_.set_time_of_day(host_.unix_ms);
     machine_.set_round_trips([this](const std::string& name) {
       const std::shared_ptr<const NodeView> view = host_.view();
       const auto member = std::ranges::lower_bound(view->members, name, {}, &MemberInfo::name);

@@ -289,7 +289,7 @@ void Protocol::EnableBus() {
 }
 
 void Protocol::EnableLeases(bool are_from_database) {
-  router_->local.AddCapability(kCapabilityLeases |
+  router_->local.AddCapability(kCapabilityLeases | kCapabilityClockTokens |
                                (are_from_database ? kCapabilityDatabaseLocks : 0));
 }
 

@@ -146,6 +146,7 @@ std::string EncodeMessage(const Message& message) {
   out.set_priority(message.priority);
   out.set_is_awaited(message.is_awaited);
   out.set_user(EncodeUser(message.user));
+  out.set_unix_ms(message.unix_ms);
   if (message.usage) PutUsage(*message.usage, out.mutable_usage());
   for (const GrantInfo& grant : message.grants) {
     wire::LeaseGrant* entry = out.add_grants();
@@ -186,7 +187,8 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
                   .priority = in.priority(),
                   .user = DecodeUser(in.user()),
                   .usage = GetUsage(in.usage()),
-                  .is_awaited = in.is_awaited()};
+                  .is_awaited = in.is_awaited(),
+                  .unix_ms = std::min(in.unix_ms(), int64_t{kCounterMax})};
   const bool is_valid = (in.name().empty() || IsValidLeaseName(in.name())) &&
                         message.time <= kTtlMax && message.priority <= kPriorityMax &&
                         (in.token() | in.ballot()) < kCounterMax &&

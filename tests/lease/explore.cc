@@ -1,12 +1,13 @@
 // Random lease runs: `explore [FIRST_SEED COUNT]`. The defaults are SIM_SEED and SIM_SEEDS.
 // It stops at the first violation, with exit code 1.
 //
-// In each run, clients compete for one lease while faults and voter changes happen. Then all faults
-// end, and the lease must become available again.
+// In each run, clients compete for one lease while faults, wrong clocks and voter changes happen.
+// Then all faults end, and the lease must become available again.
 // A second run for each seed has no network faults, and checks progress through voter changes.
 // In a third, one host or its disk fails in the middle of a change. A fourth has rival changes.
 // In a fifth, voters lose their disks in turn and must get their votes back without a command.
 // Two more runs check safety and progress on links whose round trips vary between 0 and 600 ms.
+// In the last, all hosts are rebuilt or reverted to snapshots, and tokens must keep rising.
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -22,6 +23,10 @@ namespace {
 
 constexpr char kLease[] = "job";
 constexpr size_t kHosts = 5;
+constexpr int64_t kToday = 50'000'000;  // in seconds since 2026
+// Before 2026, behind, ahead, and too far ahead for 32 bits.
+constexpr int64_t kWrongTimes[] = {-kToday, kToday - 3'600, kToday + 3'600, kToday * 9,
+                                   kToday * 99};
 
 Duration Millis(Rng& rng, int64_t most) { return rng.Between({}, Duration::Millis(most)); }
 
@@ -97,7 +102,8 @@ World::Operation NameVoters(World& world, bool is_reset) {
   constexpr size_t kCounts[] = {1, 3, 3, 3, 3, 5};
   names.resize(kCounts[world.rng().Below(6)]);
   ListChange change{names};
-  if (is_reset) change.reset_floor = world.highest_token() + 1'000;
+  // A clock can jump while the reset is in progress.
+  if (is_reset) change.reset_floor = std::max(world.highest_token(), kClockTokenMax) + 1'000;
   return [change](Machine& m, uint64_t op) { m.changer().Begin(op, change); };
 }
 
@@ -195,6 +201,16 @@ void HoldOtherNames(World& world, size_t count) {
   }
 }
 
+int64_t DrawWrongTime(Rng& rng) { return kWrongTimes[rng.Below(std::size(kWrongTimes))]; }
+
+// Any number of clocks can be wrong, and hosts are upgraded and rolled back.
+void ChangeClockOrRelease(World& world) {
+  Rng& rng = world.rng();
+  const size_t host = rng.Below(kHosts);
+  world.SetTimeOfDay(host, rng.Chance(1, 2) ? kToday : DrawWrongTime(rng));
+  if (rng.Chance(1, 4)) world.host(host).is_previous_release = rng.Chance(1, 3);
+}
+
 // The faults start after `calm`, in which the first voters are named.
 void RunFaults(World& world, Duration calm) {
   Rng& rng = world.rng();
@@ -214,7 +230,9 @@ void RunFaults(World& world, Duration calm) {
                      .slow_percent = rng.Below(4) * 15,
                      .slow_delay = Duration::Millis(rng.Chance(1, 2) ? 900 : 15'000)};
   const bool changes_voters = rng.Chance(1, 2);
+  const bool has_clocks = rng.Chance(1, 2);
   for (int i = 0; i < 40 && world.violation().empty(); ++i) {
+    if (has_clocks) ChangeClockOrRelease(world);
     InjectFault(world, changes_voters);
     world.RunFor(Millis(rng, 1'000));
   }
@@ -388,6 +406,48 @@ void RunRestorations(World& world) {
   }
 }
 
+// ---- rebuilt voters -----------------------------------------------------------------------------
+
+void ExpectTokenFromClock(World& world) {
+  const size_t host = world.rng().Below(kHosts);
+  const Result result = world.Await(
+      host, [](Machine& m, uint64_t op) { m.holder().Acquire(op, kLease, kTtlMin, kTtlMax); });
+  const int64_t today = kToday + (world.now() - Instant()).seconds();
+  if (std::abs(static_cast<int64_t>(result.grant.token) - today) > 1) {
+    world.Fail("a token does not follow the right clocks");
+  }
+  world.RunFor(kTtlMin + Millis(world.rng(), 2'000));
+}
+
+// One clock is wrong, and nobody gives a token floor.
+void RunRebuilds(World& world) {
+  Rng& rng = world.rng();
+  for (size_t host = 0; host < kHosts; ++host) world.SetTimeOfDay(host, kToday);
+  const int64_t wrong_time = DrawWrongTime(rng);
+  const bool is_behind = wrong_time > 0 && wrong_time < kToday;
+  world.SetTimeOfDay(rng.Below(kHosts), wrong_time);
+  // A holder hears only two clocks from a sole voter, and takes the one that is behind.
+  std::vector<std::string> voters = {"a", "b", "c", "d", "e"};
+  voters.resize(is_behind ? 3 + 2 * rng.Below(2) : 1 + 2 * rng.Below(3));
+  for (int life = 0; life < 3; ++life) {
+    world.Await(0, [&](Machine& m, uint64_t op) { m.changer().Begin(op, {voters}); });
+    // A sole voter gets a second clock from the polls, and other voters get a third.
+    if (is_behind || voters.size() == 1) world.RunFor(Duration::Seconds(2));
+    ExpectTokenFromClock(world);
+    std::vector<StoredState> disks(kHosts);
+    if (rng.Chance(1, 2)) {  // snapshots instead of empty disks
+      for (size_t host = 0; host < kHosts; ++host) disks[host] = world.host(host).disk;
+    }
+    ExpectTokenFromClock(world);
+    for (size_t host = 0; host < kHosts; ++host) {
+      world.Crash(host);
+      world.host(host).disk = disks[host];
+    }
+    world.RunFor(Duration::Seconds(1));
+    for (size_t host = 0; host < kHosts; ++host) world.Start(host);
+  }
+}
+
 // ---- links with delay ---------------------------------------------------------------------------
 
 constexpr Duration kLongestRoundTrip = Duration::Millis(600);
@@ -499,10 +559,10 @@ int main(int argc, char** argv) {
   }
   uint64_t holdings = 0;
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
-    for (const auto run :
-         {sotto::lease::RunOnce, sotto::lease::RunProgress, sotto::lease::RunInterruptedChange,
-          sotto::lease::RunRivalChanges, sotto::lease::RunRestorations,
-          sotto::lease::RunDistantFaults, sotto::lease::RunDistantProgress}) {
+    for (const auto run : {sotto::lease::RunOnce, sotto::lease::RunProgress,
+                           sotto::lease::RunInterruptedChange, sotto::lease::RunRivalChanges,
+                           sotto::lease::RunRestorations, sotto::lease::RunDistantFaults,
+                           sotto::lease::RunDistantProgress, sotto::lease::RunRebuilds}) {
       sotto::lease::World world(sotto::lease::kHosts, seed);
       run(world);
       if (run == sotto::lease::RunOnce) holdings += world.holdings();

@@ -25,7 +25,7 @@ FIRST_SEED = int(os.environ.get("SIM_SEED") or 1)
 SEEDS = int(os.environ.get("SIM_SEEDS")
             or (1 if os.environ.get("SIM_SEED") else 10_000 if LONG else 300))
 MUTATION_SEEDS = 2_000
-SAFETY = "overlap|does not rise|after its deadline|two successors"
+SAFETY = "overlap|does not rise|after its deadline|two successors|right clocks"
 
 # The file, a text that occurs once in it, and the replacement.
 MUTATIONS = {
@@ -51,6 +51,8 @@ MUTATIONS = {
                                            "HashOfName(name), grant.ttl / 4,"),
     "a former voter reports no names": ("voter.cc", "hash >= request.token", "false"),
     "a new list has no floor": ("voter.cc", "std::max(state_.floor, list.floor)", "state_.floor"),
+    "tokens ignore the clock": ("holder.cc", "clock_.LowestToken(voter_.list())", "uint64_t{0}"),
+    "the fastest clock counts": ("token_clock.cc", "(tokens.size() - 1) / 2", "tokens.size() - 1"),
     "Paxos ignores what was accepted": ("list_changer.cc", "if (accepted_) next_ = *accepted_;",
                                         ""),
 }

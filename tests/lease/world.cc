@@ -3,6 +3,22 @@
 #include <algorithm>
 
 namespace sotto::lease {
+namespace {
+
+void DropNameWaits(WaitNames& names) {
+  if (!names) return;
+  for (auto& [hash, wait] : *names) wait = kWholeWait;
+}
+
+// COMPAT(0.9.0): that release neither sends nor reads these fields.
+void DropNewFields(Message& message) {
+  message.unix_ms = 0;
+  DropNameWaits(message.wait_names);
+  if (message.list) DropNameWaits(message.list->wait_names);
+  if (message.proposal) DropNameWaits(message.proposal->wait_names);
+}
+
+}  // namespace
 
 World::World(size_t hosts, uint64_t seed) : rng_(seed), hosts_(hosts), links_(hosts * hosts) {
   for (size_t i = 0; i < hosts; ++i) hosts_[i].name = std::string(1, static_cast<char>('a' + i));
@@ -27,7 +43,10 @@ void World::Start(size_t host) {
     std::vector<Peer> others;
     for (size_t i = 0; i < size(); ++i) {
       if (i != host && network_.groups[i] == network_.groups[host]) {
-        others.push_back({.name = hosts_[i].name, .is_forgotten = network_.forgotten.contains(i)});
+        others.push_back(
+            {.name = hosts_[i].name,
+             .is_forgotten = network_.forgotten.contains(i),
+             .is_live_without_clock = hosts_[i].is_previous_release && hosts_[i].machine});
       }
     }
     return others;
@@ -35,6 +54,9 @@ void World::Start(size_t host) {
   own.machine = std::make_unique<Machine>(own.name, peers, own.disk, rng_.Next(), LocalNow(own));
   own.machine->set_round_trips([this, host](const std::string& name) {
     return LinkOf(host, static_cast<size_t>(name[0] - 'a')).estimate;
+  });
+  own.machine->set_time_of_day([this, &own] {
+    return own.is_previous_release ? 0 : own.unix_ms_at_start + (now_ - Instant()).millis();
   });
   RunHost(host);
 }
@@ -57,6 +79,10 @@ void World::Isolate(size_t host) {
     network_.cuts.insert({host, other});
     network_.cuts.insert({other, host});
   }
+}
+
+void World::SetTimeOfDay(size_t host, int64_t seconds) {
+  hosts_[host].unix_ms_at_start = kTokenEpochUnixMs + seconds * 1'000 - (now_ - Instant()).millis();
 }
 
 void World::SetRoundTrip(size_t a, size_t b, Duration round_trip, Duration estimate_lag) {
@@ -137,6 +163,8 @@ void World::Send(size_t from, Outgoing send) {
   const auto to = static_cast<size_t>(send.to[0] - 'a');
   if (network_.cuts.contains({from, to}) || rng_.Chance(network_.loss_percent, 100)) return;
   if (network_.drops && network_.drops(from, to, send.message)) return;
+  if (hosts_[from].is_previous_release || hosts_[to].is_previous_release)
+    DropNewFields(send.message);
   if (rng_.Chance(network_.duplicate_percent, 100)) Send(from, send);
   const bool is_slow = rng_.Chance(network_.slow_percent, 100);
   const Duration longest = is_slow ? network_.slow_delay : Duration::Millis(1);

@@ -31,6 +31,8 @@ class World {
     std::unique_ptr<Machine> machine;  // null while the host is down
     uint64_t boots = 0;
     int64_t clock_per_mille = 1'000;
+    int64_t unix_ms_at_start = 0;      // of the run; by default, the time of day is in 1970
+    bool is_previous_release = false;  // it knows neither clocks nor a wait for each name
     StoredState disk;
     bool is_disk_full = false;
     Duration disk_delay;  // added to each write
@@ -65,6 +67,8 @@ class World {
   // A restore or a rejoin keeps the marker that the cluster has had voters.
   void LoseDisk(size_t host, bool keeps_marker = false);
   void Isolate(size_t host);
+  // Sets a host's time of day to this many seconds since 2026. It runs on from there.
+  void SetTimeOfDay(size_t host, int64_t seconds);
   // Sets the round trip of a link. The two hosts' estimates follow after `estimate_lag`.
   void SetRoundTrip(size_t a, size_t b, Duration round_trip, Duration estimate_lag = {});
 

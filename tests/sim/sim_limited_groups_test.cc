@@ -173,6 +173,22 @@ TEST_F(LimitedVoterTest, AVoterThatIsFarBehindAcceptsARepeatedRequest) {
   EXPECT_EQ(Send(request), lease::Verdict::kYes);
 }
 
+TEST_F(LimitedVoterTest, ATokenMayJumpToTheClockButNotFarBeyondIt) {
+  constexpr uint64_t kSeconds = 100'000'000;
+  machine_.set_time_of_day([] { return lease::kTokenEpochUnixMs + int64_t{kSeconds} * 1'000; });
+  EXPECT_EQ(Send(Request(lease::Kind::kAcquire, "own", kSeconds)), lease::Verdict::kYes);
+  EXPECT_EQ(Send(Request(lease::Kind::kAcquire, "own2", 2 * kSeconds)), lease::Verdict::kSilent);
+}
+
+TEST_F(LimitedVoterTest, ALimitedHostsClockDoesNotCount) {
+  lease::Message query = Request(lease::Kind::kQuery, "own");
+  query.unix_ms = lease::kTokenEpochUnixMs + 5'000;
+  machine_.set_time_of_day([] { return lease::kTokenEpochUnixMs + 900'000; });
+  ASSERT_EQ(Send(query), lease::Verdict::kYes);
+  machine_.holder().Acquire(1, "job", lease::kTtlMin, {});
+  EXPECT_EQ(machine_.Run().store.value().grants.at("job").token, 900U);
+}
+
 TEST(LimitedMessages, RelayedQueriesAndForgetsHaveNoEffect) {
   sim::World world({.nodes = 4});  // n2 enforces nothing, and relays
   world.SetGroup(0, WorkerGroup());

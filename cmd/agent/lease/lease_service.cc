@@ -111,6 +111,7 @@ LeaseService::LeaseService(Options options)
       .is_name_evicted = std::bind_front(&Roster::IsEvicted, options_.roster),
       .ephemeral_members = [this] { return EphemeralMembers(); }};
   host.report_change = options_.report_change;
+  host.unix_ms = UnixMillis;
   host.warn = [this](const std::string& lock, const absl::Status& status) {
     options_.log(StatusRecord(LogLevel::kWarn, "lock_unavailable", status, {{"lock", lock}}));
   };

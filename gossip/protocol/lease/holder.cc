@@ -211,7 +211,7 @@ void Holder::OnMajority(Session& session) {
       }
       // A new holder ID, so that the release of an earlier attempt cannot free this one.
       grant.holder = ctx_.NewId();
-      ++grant.token;
+      grant.token = std::max(grant.token + 1, clock_.LowestToken(voter_.list()));
       return Ask(session, Kind::kAcquire, voter_.list());
     case Kind::kHandOver:
       return Ask(session, Kind::kRenew, voter_.list());

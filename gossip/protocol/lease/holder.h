@@ -14,6 +14,7 @@
 #include "gossip/base/time.h"
 #include "gossip/protocol/lease/late_renewals.h"
 #include "gossip/protocol/lease/round.h"
+#include "gossip/protocol/lease/token_clock.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/lease/voter.h"
 
@@ -21,7 +22,8 @@ namespace sotto::lease {
 
 class Holder {
  public:
-  Holder(Context& ctx, const Voter& voter) : ctx_(ctx), voter_(voter) {}
+  Holder(Context& ctx, const TokenClock& clock, const Voter& voter)
+      : ctx_(ctx), clock_(clock), voter_(voter) {}
 
   // These three have one result each. `wait` is how long Acquire retries after its first attempt.
   void Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait,
@@ -79,6 +81,7 @@ class Holder {
   void Report(Session& session, Result result, bool is_last);
 
   Context& ctx_;
+  const TokenClock& clock_;
   const Voter& voter_;
   std::map<uint64_t, Session> sessions_;
   LateRenewals late_renewals_;

@@ -54,8 +54,8 @@ bool MayLimitedHostSend(const GroupRule& rule, const Message& message) {
 Machine::Machine(std::string self, std::function<std::vector<Peer>()> peers, StoredState state,
                  uint64_t seed, Instant now)
     : ctx_{std::move(self), std::move(peers), Rng(seed), now},
-      voter_(ctx_, std::move(state)),
-      holder_(ctx_, voter_),
+      voter_(ctx_, clock_, std::move(state)),
+      holder_(ctx_, clock_, voter_),
       changer_(ctx_, voter_, [this](const VoterList& list) { Adopt(list); }),
       monitor_(ctx_, voter_),
       fetcher_(ctx_, voter_) {}
@@ -68,6 +68,7 @@ Machine& Machine::At(Instant now) {
 
 void Machine::OnMessage(const std::string& from, const Message& message) {
   if (is_evicted_) return;
+  clock_.OnMessage(from, message);
   if (message.list) Learn(*message.list);
   switch (message.kind) {
     case Kind::kReply:
@@ -133,6 +134,9 @@ Machine::Output Machine::Run() {
     if (is_evicted_) ctx_.sends.clear();
     for (Outgoing& send : std::exchange(ctx_.sends, {})) {
       if (own_rule_ && !MayLimitedHostSend(*own_rule_, send.message)) continue;
+      if (send.message.kind == Kind::kQuery || send.message.kind == Kind::kStatus) {
+        send.message.unix_ms = ctx_.unix_ms();
+      }
       has_input |= send.to == ctx_.self;
       if (send.to != ctx_.self) {
         output.sends.push_back(std::move(send));

@@ -3,7 +3,7 @@
 //   machine.At(now).holder().Acquire(…);      // or another input
 //   Machine::Output output = machine.Run();   // send, store, report, and call again at `wake`
 //
-// It uses the member list only to find hosts. Whether a member is alive never affects a lease.
+// It uses the member list to find hosts. Whether a member is alive never affects who holds a lease.
 // Ownership: it owns its parts. Threads: none. Errors: outcomes in the results. Messages from other
 // hosts must have passed the checks of gossip/wire/lease_codec.h.
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_MACHINE_H_
@@ -23,6 +23,7 @@
 #include "gossip/protocol/lease/monitor.h"
 #include "gossip/protocol/lease/name_fetcher.h"
 #include "gossip/protocol/lease/round.h"
+#include "gossip/protocol/lease/token_clock.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/lease/voter.h"
 
@@ -55,6 +56,8 @@ class Machine {
   void set_round_trips(std::function<Duration(const std::string& member)> estimate) {
     ctx_.round_trip = std::move(estimate);
   }
+  // Without this, tokens only count up.
+  void set_time_of_day(std::function<int64_t()> unix_ms) { ctx_.unix_ms = std::move(unix_ms); }
   void OnStored(bool ok) { voter_.OnStored(ok); }
   // An evicted host exchanges no messages, not even with itself. It neither votes nor renews.
   void set_evicted(bool is_evicted) { is_evicted_ = is_evicted; }
@@ -71,6 +74,7 @@ class Machine {
   void Adopt(const VoterList& list);
 
   Context ctx_;
+  TokenClock clock_{ctx_};
   Voter voter_;
   Holder holder_;
   ListChanger changer_;

@@ -45,6 +45,8 @@ struct Context {
   std::function<Duration(const std::string&)> round_trip = [](const std::string&) {
     return Duration();
   };
+  // The time of day. It only raises tokens.
+  std::function<int64_t()> unix_ms = [] { return int64_t{0}; };
 };
 
 // Repeats one request to each target until the target says yes or the round ends.

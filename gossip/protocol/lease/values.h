@@ -180,6 +180,7 @@ struct Message {
   User user{};
   std::optional<Usage> usage{};  // in a reply to kStatus, if a limit is nearly used up
   bool is_awaited = false;       // in a reply to kGrants: a host has recently asked for a lease
+  int64_t unix_ms = 0;           // the sender's clock, in kQuery, kStatus and their replies
 };
 
 struct StoredGrant {
@@ -229,8 +230,9 @@ struct Grant {
 struct Peer {
   std::string name;
   bool has_left = false;
-  bool is_forgotten = false;  // by `sotto forget` or an eviction
-  bool is_limited = false;    // its copy of the voter list does not count
+  bool is_forgotten = false;           // by `sotto forget` or an eviction
+  bool is_limited = false;             // its copy of the voter list does not count
+  bool is_live_without_clock = false;  // COMPAT(0.9.0): it lacks kCapabilityClockTokens
 };
 
 struct VoterStatus {

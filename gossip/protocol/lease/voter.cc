@@ -34,8 +34,9 @@ bool IsPromise(Kind kind) {
 }  // namespace
 
 // Renewals are not stored, so each stored grant may have been renewed just before the restart.
-Voter::Voter(Context& ctx, StoredState state)
+Voter::Voter(Context& ctx, const TokenClock& clock, StoredState state)
     : ctx_(ctx),
+      clock_(clock),
       state_(std::move(state)),
       wait_ends_(ctx.now + (state_.has_waited ? Duration() : state_.list.wait)),
       changing_since_(ctx.now) {
@@ -90,6 +91,7 @@ void Voter::OnRequest(const std::string& from, const Message& request) {
   reply.verdict = Decide(from, request, &reply);
   if (reply.verdict == Verdict::kSilent) return SendList(from);
   reply.voter_id = state_.id;
+  if (request.kind == Kind::kQuery || request.kind == Kind::kStatus) reply.unix_ms = ctx_.unix_ms();
   if (request.kind == Kind::kGrants) return SendPages(from, request, std::move(reply));
   uint64_t needed = 0;
   if (reply.verdict == Verdict::kYes && IsPromise(request.kind)) {
@@ -125,10 +127,14 @@ void Voter::OnLimitedRequest(const std::string& from, Message request) {
   constexpr uint64_t kTokenStepMax = uint64_t{1} << 20;
   const bool records_grant = (request.kind == Kind::kAcquire || request.kind == Kind::kRenew) &&
                              request.rank == list().rank;
-  if (records_grant && request.token > std::max(HighestOfAll(), limited_token_) + kTokenStepMax) {
-    // Another voter may be far ahead of this one, so each repetition may go one step further.
-    limited_token_ = std::max(HighestOfAll(), limited_token_) + kTokenStepMax;
-    return;
+  if (records_grant) {
+    const uint64_t limit =
+        std::max({HighestOfAll(), limited_token_, ClockToken(ctx_.unix_ms())}) + kTokenStepMax;
+    if (request.token > limit) {
+      // Another voter may be far ahead of this one, so each repetition may go one step further.
+      limited_token_ = limit;
+      return;
+    }
   }
   const StoredGrant* grant = FindLive(request.name);
   if (grant != nullptr && grant->holder == request.holder && grant->member != from) return;
@@ -195,6 +201,9 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
   if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
   if (ExceedsApplicationLimit(request)) return Verdict::kFull;
   if (!has_room || IsRoomReserved(request)) return Verdict::kFull;
+  if (request.unix_ms == 0) {  // COMPAT(0.9.0): that holder only adds 1 to the highest reply
+    reply->token = std::max(reply->token + 1, clock_.LowestToken(list())) - 1;
+  }
   if (reply->priority > 0) {  // the sender derives that waiter's head start from this
     reply->time = std::min(ctx_.round_trip(running_[request.name].preferred.member), kRoundTripMax);
   }

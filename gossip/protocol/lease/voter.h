@@ -16,13 +16,14 @@
 #include "gossip/protocol/lease/disk_health.h"
 #include "gossip/protocol/lease/restoration_backoff.h"
 #include "gossip/protocol/lease/round.h"
+#include "gossip/protocol/lease/token_clock.h"
 #include "gossip/protocol/lease/values.h"
 
 namespace sotto::lease {
 
 class Voter {
  public:
-  Voter(Context& ctx, StoredState state);
+  Voter(Context& ctx, const TokenClock& clock, StoredState state);
 
   const StoredState& state() const { return state_; }
   const VoterList& list() const { return state_.list; }
@@ -121,6 +122,7 @@ class Voter {
   void ArmSweep();
 
   Context& ctx_;
+  const TokenClock& clock_;
   StoredState state_;
   uint64_t limited_token_ = 0;              // a limited host may exceed it by one step
   std::map<std::string, Running> running_;  // has the keys of state_.grants

@@ -79,6 +79,13 @@ TEST(LeaseCodecTest, AnApplicationThatRunsAsRootDiffersFromTheOperator) {
   }
 }
 
+TEST(LeaseCodecTest, NoClockMakesAMessageInvalid) {
+  for (const int64_t unix_ms : {INT64_MIN, int64_t{-1}, int64_t{1'800'000'000'000}}) {
+    EXPECT_EQ(DecodeMessage(EncodeMessage({.unix_ms = unix_ms})).value().unix_ms, unix_ms);
+  }
+  EXPECT_LE(DecodeMessage(EncodeMessage({.unix_ms = INT64_MAX})).value().unix_ms, int64_t{1} << 62);
+}
+
 TEST(LeaseCodecTest, AWaitIsRoundedUp) {
   const Message reply{.kind = Kind::kReply, .time = Duration::Nanos(1)};
   EXPECT_EQ(DecodeMessage(EncodeMessage(reply)).value().time, Duration::Millis(1));

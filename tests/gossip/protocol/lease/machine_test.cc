@@ -72,6 +72,10 @@ class LeaseMachineTest : public ::testing::Test {
     }
   }
 
+  void SetAllClocks(int64_t seconds) {
+    for (size_t host = 0; host < world_.size(); ++host) world_.SetTimeOfDay(host, seconds);
+  }
+
   World world_{6, 1};
 };
 
@@ -742,6 +746,56 @@ TEST_F(LeaseMachineTest, ApplicationsOnSeveralHostsLeaveTheOperatorsReserve) {
   for (size_t i = kApplicationNamesMax; i < kNamesMax; ++i) {
     ASSERT_EQ(Acquire(4, "own" + std::to_string(i), {}, kTtlMax).outcome, Outcome::kOk);
   }
+}
+
+TEST_F(LeaseMachineTest, TokensFollowTheClockAndCountOnWhenItGoesBack) {
+  SetAllClocks(1'000);
+  NameThree();
+  EXPECT_EQ(Acquire(3).grant.token, 1'000U);
+  SetAllClocks(-5);
+  EXPECT_EQ(Acquire(3, "job", kSecond * 5).grant.token, 1'001U);
+}
+
+TEST_F(LeaseMachineTest, AClockThatIsAheadIsIgnoredWhileAVoterIsDown) {
+  SetAllClocks(1'000);
+  world_.SetTimeOfDay(0, 9'000'000);
+  NameThree();
+  world_.Crash(2);
+  world_.Crash(0);
+  world_.Start(0);
+  EXPECT_EQ(Acquire(0, "a").grant.token, 1'000U);
+  EXPECT_EQ(Acquire(1, "b").grant.token, 1'000U);
+}
+
+TEST_F(LeaseMachineTest, NoClockTakesATokenBeyond31Bits) {
+  SetAllClocks(int64_t{1} << 31);
+  NameThree();
+  EXPECT_EQ(Acquire(3).grant.token, 1U);
+}
+
+// COMPAT(0.9.0): the next two tests.
+TEST_F(LeaseMachineTest, OnlyALiveVoterOfThePreviousReleaseKeepsTokensCounting) {
+  SetAllClocks(1'000);
+  world_.host(2).is_previous_release = world_.host(4).is_previous_release = true;
+  NameThree();
+  EXPECT_EQ(Acquire(3, "new").grant.token, 1U);
+  EXPECT_EQ(Acquire(4, "old").grant.token, 1U);
+  world_.Crash(2);
+  EXPECT_EQ(Acquire(3).grant.token, 1'000U);
+}
+
+TEST_F(LeaseMachineTest, AHolderOfThePreviousReleaseGetsTheVotersTime) {
+  SetAllClocks(1'000);
+  world_.SetTimeOfDay(0, 9'000'000);
+  world_.host(4).is_previous_release = true;
+  NameThree();
+  world_.RunFor(kSecond / 2);
+  EXPECT_EQ(Acquire(4).grant.token, 1'000U);
+  // Voter a has only its own clock after this restart.
+  world_.network().cuts = {{1, 0}, {2, 0}, {3, 0}, {5, 0}, {4, 2}};
+  world_.Crash(0);
+  world_.Start(0);
+  EXPECT_EQ(Acquire(4, "other").grant.token, 1'000U);
 }
 
 TEST_F(LeaseMachineTest, AFullTableRefusesAndLaterKeepsTokensRising) {
