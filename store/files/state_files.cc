@@ -102,7 +102,7 @@ constexpr StateFileInfo kRows[] = {
      "Handlers can run again for recent events"},
     {StateFile::kLockVoters, "lock-voters", "sotto-lock-voters 1", Access::kPrivate, Loss::kLog,
      Kind::kData, Rejoin::kKeep, "A marker that the cluster has had lock voters",
-     "If all voter lists are lost too, fencing tokens can restart at 1"},
+     "If all voter lists are lost too, new voters do not wait for earlier leases"},
     // A voter that was restored with old grants could grant a lock twice.
     {StateFile::kLeases, "leases", "sotto-leases 1", Access::kSecret, Loss::kLog, Kind::kTransient,
      Rejoin::kDelete, "The voter list, grants and the key for lease handles",

@@ -5,6 +5,7 @@
 """
 
 import base64
+import calendar
 import grp
 import hmac
 import json
@@ -16,6 +17,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 import unittest
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
@@ -90,6 +92,12 @@ class LockTest(WaitingTest):
         self.assertEqual(self.before_voters.returncode, 5)
         self.assertIn("LOCK_NO_VOTERS", self.before_voters.stderr)
         self.assertEqual(self.files_before_voters, [])
+
+    def test_a_first_token_is_the_seconds_since_2026(self):
+        epoch = calendar.timegm((2026, 1, 1, 0, 0, 0))
+        before = int(time.time()) - epoch
+        with self.client("c").lock("first") as lease:
+            self.assertIn(lease.token, range(before, int(time.time()) - epoch + 1))
 
     def test_the_command_gets_its_words_and_a_rising_token(self):
         words = ["[a,b]", "--help", "--", "", "ls"]
@@ -383,7 +391,7 @@ class LockTest(WaitingTest):
         cluster.add("x")
         cluster.run("x", "lock", "voters", "set", "x")
         client, calls = Client(cluster.socket_path("x"), LIMIT_S), []
-        client.call("POST", "/v1/leases/acquire", {"name": "job", "ttl_s": 3})
+        first = client.call("POST", "/v1/leases/acquire", {"name": "job", "ttl_s": 3})
         real_open = client._open
 
         def open_during_restart(*arguments):
@@ -395,7 +403,7 @@ class LockTest(WaitingTest):
             return real_open(*arguments)
         client._open = open_during_restart
         with client.lock("job", wait=LIMIT_S) as lease:
-            self.assertEqual(lease.token, 2)
+            self.assertGreater(lease.token, first["data"]["token"])
 
     def test_a_restored_only_voter_needs_a_reset(self):
         alone = self.new_cluster("alone")

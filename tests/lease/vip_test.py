@@ -215,7 +215,8 @@ class VipTest(VipCase):
         for host in systems.HOSTS:
             cluster.send_signal(host, signal.SIGUSR1)
         self.expect(lambda: all(cluster.exit_code(host) == 0 for host in systems.HOSTS))
-        self.expect_log(0, "with token 2")
+        log = self.folder / "contender-0.log"
+        self.expect(lambda: len(set(re.findall(r"with token (\d+)", log.read_text()))) > 1)
         self.expect_holders(0)
 
     def test_a_link_local_address_belongs_to_its_device(self):

@@ -15,6 +15,7 @@
  *   waiting once a holder has renewed it there. Other names can only lengthen the wait.
  *   With `fetches`, the wait also ends once most former voters report the name as free.
  * Tokens: the two holders' tokens are equal or in either order, whatever their queries returned.
+ *   That also covers tokens that come from a clock.
  */
 #define HOSTS 4
 #define BIT(h) (1 << (h))
