@@ -12,6 +12,8 @@ namespace {
 
 constexpr uint64_t kCounterMax = uint64_t{1} << 62;  // adding to it cannot overflow
 constexpr size_t kStoredBytesMax = size_t{1} << 20;
+constexpr uint32_t kNameWaitUnitMs = 250;  // a datagram has room for only one byte per name
+static_assert(kWholeWait.millis() / kNameWaitUnitMs <= UINT8_MAX);
 
 // Rounds up, because a wait must not get shorter.
 uint32_t ToMillis(Duration time) {
@@ -26,7 +28,8 @@ void PutWaitNames(const WaitNames& names, Proto* out) {
       std::ranges::any_of(*names, [](const auto& name) { return name.second < kWholeWait; });
   for (const auto& [hash, wait] : *names) {
     entry->add_hashes(hash);
-    if (has_waits) entry->add_waits_ms(ToMillis(wait));
+    const uint32_t units = (ToMillis(wait) + kNameWaitUnitMs - 1) / kNameWaitUnitMs;
+    if (has_waits) entry->mutable_waits()->push_back(static_cast<char>(units));
   }
 }
 
@@ -34,12 +37,12 @@ template <typename Proto>
 WaitNames GetWaitNames(const Proto& in, size_t limit) {
   const auto& hashes = in.wait_names().hashes();
   if (!in.has_wait_names() || static_cast<size_t>(hashes.size()) > limit) return {};
-  const auto& waits_ms = in.wait_names().waits_ms();
-  const bool has_waits = waits_ms.size() == hashes.size();
+  const std::string& waits = in.wait_names().waits();
+  const bool has_waits = waits.size() == static_cast<size_t>(hashes.size());
   NameWaits names;
-  for (int i = 0; i < hashes.size(); ++i) {
-    const Duration wait = has_waits ? Duration::Millis(waits_ms[i]) : kWholeWait;
-    AddWait(hashes[i], std::min(wait, kWholeWait), names);
+  for (size_t index = 0; const uint32_t hash : hashes) {
+    const int64_t units = has_waits ? static_cast<uint8_t>(waits[index++]) : UINT8_MAX;
+    AddWait(hash, std::min(Duration::Millis(units * kNameWaitUnitMs), kWholeWait), names);
   }
   return names;
 }

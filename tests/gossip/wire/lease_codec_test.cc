@@ -89,6 +89,9 @@ TEST(LeaseCodecTest, NoClockMakesAMessageInvalid) {
 TEST(LeaseCodecTest, AWaitIsRoundedUp) {
   const Message reply{.kind = Kind::kReply, .time = Duration::Nanos(1)};
   EXPECT_EQ(DecodeMessage(EncodeMessage(reply)).value().time, Duration::Millis(1));
+  const Message promise{.wait_names = NameWaits{{7, Duration::Millis(2'001)}}};
+  EXPECT_EQ(DecodeMessage(EncodeMessage(promise)).value().wait_names,
+            (NameWaits{{7, Duration::Millis(2'250)}}));
 }
 
 TEST(LeaseCodecTest, InvalidMessagesAreRefused) {
