@@ -67,6 +67,11 @@ void FrameCodec::Impl::DropPair(Life& life, const BootId& boot_id) {
   if (&life == &present_ && seal.sequence == sequence_) {
     counter_floor_ = std::max(counter_floor_, seal.next_counter - 1);
   }
+  FramePosition newest = at->second.floor;
+  for (const auto& session : at->second.open) {
+    newest = std::max(newest, FramePosition{session->sequence, session->window.newest()});
+  }
+  life.forgotten.Add(boot_id, newest);
   UnkeyPair(at->second);
   life.pairs.erase(at);
 }

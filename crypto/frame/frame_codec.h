@@ -161,6 +161,8 @@ class FrameCodec {
   void ExpectHello();
 
   // Forgets the sessions of a boot id (its member runs another one now, or its tombstone went).
+  // Its datagrams up to the newest one that opened stay kReplayOld, and later ones can open. This
+  // holds for the last ForgottenSenders::kSendersMax senders.
   void ForgetPeer(const BootId& boot_id);
   // Wipes the subkeys of a key that left the ring. Their replay windows stay while memory allows (a
   // dozen for each peer), so that a key taken out and put back admits no recording.

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "crypto/frame/forgotten_senders.h"
 #include "crypto/frame/frame_aead_internal.h"
 #include "crypto/frame/frame_codec.h"
 #include "crypto/frame/frame_header.h"
@@ -48,12 +49,21 @@ struct Pair {
   std::array<uint8_t, 32> agreed{};
   SealSession seal;
   std::vector<std::unique_ptr<OpenSession>> open;
+  FramePosition floor;  // of the newest datagram that opened before the peer was last forgotten
 };
 
 // One life of our process with its pairs.
 struct Life {
+  // Creates the pair if it does not exist.
+  Pair& PairWith(const BootId& peer) {
+    const auto [pair, is_new] = pairs.try_emplace(peer);
+    if (is_new) pair->second.floor = forgotten.Take(peer);
+    return pair->second;
+  }
+
   ProcessIdentityRef identity;
   std::unordered_map<BootId, Pair, BootIdHash> pairs;
+  ForgottenSenders forgotten;  // none of them has a pair
 };
 
 }  // namespace internal

@@ -103,7 +103,8 @@ DropReason FrameCodec::Impl::OpenInLife(Instant now, Life& life, const ClusterKe
                                         const FramePeer& from, const FrameHeader& header,
                                         std::span<const uint8_t> datagram,
                                         std::span<uint8_t> plaintext) {
-  Pair& pair = life.pairs[header.boot_id];
+  Pair& pair = life.PairWith(header.boot_id);
+  if (FramePosition{header.sequence, header.counter} <= pair.floor) return DropReason::kReplayOld;
   if (pair.agreement == Pair::Agreement::kDone && pair.other_public != from.x25519_public) {
     UnkeyPair(pair);
   }

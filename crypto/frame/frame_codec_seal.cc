@@ -89,7 +89,7 @@ absl::StatusOr<size_t> FrameCodec::Impl::Seal(Instant now, const FramePeer& to,
   SOTTO_RETURN_IF_ERROR(CheckSizes(plaintext, out));
   ExpireFormer(now);
   SOTTO_RETURN_IF_ERROR(TurnSequence(now, key->id()));
-  Pair& pair = present_.pairs[to.boot_id];
+  Pair& pair = present_.PairWith(to.boot_id);
   SOTTO_RETURN_IF_ERROR(Agree(*present_.identity, to.x25519_public, pair));
   SOTTO_RETURN_IF_ERROR(KeySealSession(*key, to.boot_id, pair));
   if (pair.seal.next_counter >= kCounterTurn) {

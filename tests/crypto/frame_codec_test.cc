@@ -3,10 +3,13 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <bit>
 #include <set>
 #include <string>
 #include <tuple>
+#include <vector>
 
+#include "crypto/frame/forgotten_senders.h"
 #include "crypto/frame/frame_header.h"
 #include "gossip/base/coded_error.h"
 #include "tests/crypto/frame_world.h"
@@ -277,6 +280,49 @@ TEST(FrameCodecTest, ForgetPeerFreesSessionsAndRepeatsNoNonce) {
   pair.b.codec().ForgetPeer(pair.a.boot_id());
   EXPECT_EQ(pair.b.codec().sessions(), 0u);
   pair.b.codec().ForgetPeer(pair.a.boot_id());
+}
+
+TEST(FrameCodecTest, AForgottenSendersDatagramsDoNotOpenAgainButItsNewOnesDo) {
+  Pair pair;
+  std::vector<Frame> opened;
+  // The sequence changes every hour. After a long partition, each side has forgotten the other.
+  for (const int64_t seconds : {0, 1, 4'000, 4'001, 40'000}) {
+    for (int i = 0; i < 2; ++i) {
+      opened.push_back(pair.a.SealFor(pair.b, "x", At(seconds)));
+      EXPECT_EQ(pair.b.Drop(opened.back()), DropReason::kNone);
+      for (const Frame& frame : opened) EXPECT_NE(pair.b.Drop(frame), DropReason::kNone);
+    }
+    pair.a.codec().ForgetPeer(pair.b.boot_id());
+    // The second time, the receiver forgets a sender of which no datagram has opened.
+    for (int i = 0; i < 2; ++i) {
+      pair.b.codec().ForgetPeer(pair.a.boot_id());
+      pair.b.SealFor(pair.a, "ping");
+      for (const Frame& frame : opened) EXPECT_EQ(pair.b.Drop(frame), DropReason::kReplayOld);
+    }
+  }
+}
+
+TEST(FrameCodecTest, AForgottenSendersPositionDoesNotApplyToTheReceiversNextLife) {
+  Pair pair;
+  const Frame old = pair.a.SealFor(pair.b, "x");
+  ASSERT_EQ(pair.b.Drop(old), DropReason::kNone);
+  pair.b.codec().ForgetPeer(pair.a.boot_id());
+  pair.b.codec().Rebind(TestIdentity("db-1", 1), At(10));
+  const Frame fresh = pair.a.SealFor(pair.b, "x");
+  ASSERT_EQ(CounterOf(fresh), CounterOf(old));
+  EXPECT_EQ(pair.b.Drop(old), DropReason::kReplayOld);
+  EXPECT_EQ(pair.b.Drop(fresh), DropReason::kNone);
+}
+
+TEST(ForgottenSendersTest, KeepsTheLast65536ThatSentSomething) {
+  const auto sender = [](uint64_t number) { return std::bit_cast<BootId>(number); };
+  ForgottenSenders senders;
+  for (uint32_t i = 0; i <= 65'536; ++i) senders.Add(sender(i), {1, i + 1});
+  senders.Add(sender(100'000), {});
+  EXPECT_EQ(senders.Take(sender(0)).counter, 0u);
+  EXPECT_EQ(senders.Take(sender(1)).counter, 2u);
+  EXPECT_EQ(senders.Take(sender(1)).counter, 0u);
+  EXPECT_EQ(senders.Take(sender(65'536)).counter, 65'537u);
 }
 
 // A peer's other public key for the same life: no honest one signs that. Neither direction may

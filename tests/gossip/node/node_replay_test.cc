@@ -1,5 +1,4 @@
-// Shows how long a node rejects the recorded datagrams of a member that has left. The limit is a
-// known gap in docs/security.md. Update that page if this test's result changes.
+// A node rejects the recorded datagrams of a member that has left, also after it has forgotten it.
 #include <gtest/gtest.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
@@ -111,7 +110,7 @@ class NodeReplayTest : public NodeTest {
   }
 };
 
-TEST_F(NodeReplayTest, RecordedDatagramsAreRejectedUntilTheSendersRowExpires) {
+TEST_F(NodeReplayTest, RecordedDatagramsAreRejectedAlsoAfterTheSendersRowExpires) {
   has_real_time = true;
   Recorder recorder;
   std::atomic<int> deliveries{0};
@@ -159,7 +158,11 @@ TEST_F(NodeReplayTest, RecordedDatagramsAreRejectedUntilTheSendersRowExpires) {
 
   Advance(30, std::chrono::minutes(4));
   replay();
-  EXPECT_TRUE(Eventually([&] { return deliveries == 2; }));
+  // The recorded hello shows that the row was gone: it introduces the sender again.
+  EXPECT_NE(StateOf(*receiver, "sender"), MemberState::kLeft);
+  EXPECT_GT(receiver->Stats().drops[static_cast<size_t>(DropReason::kReplayOld)], 0u);
+  EXPECT_EQ(receiver->Stats().frames_received, accepted);
+  EXPECT_EQ(deliveries, 1);
 }
 
 }  // namespace
