@@ -1,5 +1,7 @@
 #include "gossip/network/udp_transport.h"
 
+#include <sys/ioctl.h>
+
 #include <algorithm>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/ip/v6_only.hpp>
@@ -24,6 +26,12 @@ using boost::system::error_code;
 namespace {
 
 constexpr int kReceiveBufferBytes = 2 * 1024 * 1024;
+// With the default net.core.wmem_max, Linux grants 416 KiB of this.
+constexpr int kSendBufferBytes = 2 * 1024 * 1024;
+constexpr size_t kHighBacklogBytes = size_t{96} * 1024;
+constexpr size_t kNearlyFullBacklogBytes = size_t{288} * 1024;
+// Linux charges a datagram at most this much plus twice its size.
+constexpr size_t kDatagramChargeBytes = 1024;
 constexpr int kSamePortAttempts = 16;
 constexpr int kBacklog = 4096;  // a thousand may join at once; the kernel has a limit of its own
 // Read in one turn of the loop before other work has its chance. Fewer, and a node under load sends
@@ -60,6 +68,7 @@ struct UdpTransport::Socket {
   udp::socket socket;
   bool v4 = false;
   bool loopback = false;
+  size_t backlog_bytes_max = 0;  // the last measurement, plus all that was sent since then
 };
 
 udp::endpoint ToUdp(const Endpoint& endpoint) { return {ToAddress(endpoint), endpoint.port}; }
@@ -104,6 +113,7 @@ absl::Status BindUdp(udp::socket& socket, const Endpoint& endpoint) {
   // Joins come in bursts; the kernel grants what it may, and less is no error.
   error_code ignored;
   socket.set_option(asio::socket_base::receive_buffer_size(kReceiveBufferBytes), ignored);
+  socket.set_option(asio::socket_base::send_buffer_size(kSendBufferBytes), ignored);
   socket.non_blocking(true, ec);
   return absl::OkStatus();
 }
@@ -222,7 +232,19 @@ bool UdpTransport::Send(const Endpoint& to, std::span<const uint8_t> datagram) {
   if (socket == nullptr) return false;
   error_code ec;
   socket->socket.send_to(asio::buffer(datagram.data(), datagram.size()), ToUdp(to), 0, ec);
+  socket->backlog_bytes_max += kDatagramChargeBytes + 2 * datagram.size();
   return !ec;
+}
+
+SendBacklog UdpTransport::BacklogFor(const Endpoint& to) {
+  Socket* socket = SocketFor(to);
+  if (socket == nullptr || socket->backlog_bytes_max < kHighBacklogBytes) return SendBacklog::kLow;
+  int bytes = 0;
+  if (ioctl(socket->socket.native_handle(), TIOCOUTQ, &bytes) != 0) bytes = 0;  // as SIOCOUTQ
+  socket->backlog_bytes_max = static_cast<size_t>(bytes);
+  if (socket->backlog_bytes_max < kHighBacklogBytes) return SendBacklog::kLow;
+  return socket->backlog_bytes_max < kNearlyFullBacklogBytes ? SendBacklog::kHigh
+                                                             : SendBacklog::kNearlyFull;
 }
 
 tcp::endpoint UdpTransport::StreamSource(const Endpoint& to) const {

@@ -35,6 +35,13 @@ absl::Status BindTcp(boost::asio::ip::tcp::acceptor& acceptor, const Endpoint& e
 // which Linux lets run out like one that nobody answers.
 bool IsOwnRefusal(const boost::system::error_code& ec);
 
+// How much of a socket's send buffer holds datagrams that have not left this host.
+enum class SendBacklog : uint8_t {
+  kLow,
+  kHigh,        // about a quarter of the buffer that Linux grants by default
+  kNearlyFull,  // about two thirds of it
+};
+
 class UdpTransport {
  public:
   using Receive = std::function<void(const Endpoint& from, std::span<const uint8_t> datagram)>;
@@ -54,6 +61,8 @@ class UdpTransport {
   // Sends at once or not at all, best effort. False: the kernel refused (counted by the caller; a
   // full buffer, a local firewall, no route).
   bool Send(const Endpoint& to, std::span<const uint8_t> datagram);
+  // The backlog of the socket that Send would use. It rarely needs a system call while it is low.
+  SendBacklog BacklogFor(const Endpoint& to);
   // Whether a socket of the address's family is bound.
   bool CanReach(const Endpoint& to) const;
 

@@ -52,6 +52,7 @@ void DatagramPath::Receive(const Endpoint& from, std::span<const uint8_t> datagr
     const StatementRef sender = context_.protocol().FindBoot(frame.boot_id);
     if (!sender) return CountDrop(DropReason::kUnknownBoot, from, frame.key_id);
     cipher_.NoteValidFrame(frame.boot_id);
+    throttle_.NoteHeard(sender->subject);
     keys_.ConsiderSealing(frame.key_id);
     ReceivePacket(from, sender, frame.to_former, frame.plaintext);
   }
@@ -183,6 +184,7 @@ void DatagramPath::Expire(Instant now) {
   fetcher_.Expire(now,
                   [this](const Hash256& hash) { return context_.cache().HoldsCertificate(hash); });
   std::erase_if(distrusted_, [&](const auto& entry) { return entry.second < now; });
+  throttle_.Clear();
 }
 
 // ---- certificates -------------------------------------------------------------------------------
@@ -221,7 +223,31 @@ void DatagramPath::RequestCertificates(const Statement& from, const std::vector<
 
 // ---- sending ------------------------------------------------------------------------------------
 
+const Endpoint* DatagramPath::AddressOf(const Statement& member) const {
+  const std::vector<Endpoint>& addresses = member.alive->addresses;
+  const auto found = absl::c_find_if(
+      addresses, [this](const Endpoint& address) { return transport_.CanReach(address); });
+  return found == addresses.end() ? nullptr : &*found;
+}
+
+bool DatagramPath::IsThrottled(const SendPacket& action) {
+  const Endpoint* address = AddressOf(*action.to);
+  if (address == nullptr) return false;
+  const SendBacklog backlog = transport_.BacklogFor(*address);
+  if (backlog == SendBacklog::kLow) return false;
+  const std::optional<MemberInfo> member = context_.protocol().Find(action.to->subject);
+  const auto is_lease = [](const Message& message) {
+    return std::holds_alternative<LeaseDatagram>(message);
+  };
+  return !throttle_.Admit(SteadyNow(), action.to->subject,
+                          {.is_member_alive = member && member->state == MemberState::kAlive,
+                           .is_lease = absl::c_any_of(action.packet.messages, is_lease),
+                           .is_buffer_nearly_full = backlog == SendBacklog::kNearlyFull});
+}
+
 void DatagramPath::Perform(const SendPacket& action) {
+  // The protocol takes this for a lost packet. A failed send would excuse the member's silence.
+  if (IsThrottled(action)) return;
   Protocol& protocol = context_.protocol();
   if (action.hello && protocol.own_alive()) {
     const std::string hello = EncodeHello(protocol.own_alive()->bytes, signer_.certificate().der(),
@@ -245,10 +271,8 @@ void DatagramPath::Perform(const SendPacket& action) {
 
 bool DatagramPath::Send(const Statement& to, std::string_view plaintext, bool hello) {
   NodeStats& stats = context_.stats();
-  const auto endpoint = absl::c_find_if(to.alive->addresses, [this](const Endpoint& address) {
-    return transport_.CanReach(address);
-  });
-  if (endpoint == to.alive->addresses.end()) {
+  const Endpoint* endpoint = AddressOf(to);
+  if (endpoint == nullptr) {
     ++stats.send_errors;
     return false;
   }

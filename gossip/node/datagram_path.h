@@ -1,7 +1,7 @@
 // The datagrams of a node, in both directions:
 //
 //   datagram   -> decrypt -> decode -> verify statements -> Protocol
-//   SendPacket -> encode  -> encrypt -> datagram
+//   SendPacket -> throttle -> encode -> encrypt -> datagram
 //
 // Ownership: refers to the parts that it is given. Threads: the node's strand.
 // Errors: a bad datagram is counted and gets no reply. Each drop reason is logged once a second.
@@ -24,6 +24,7 @@
 #include "gossip/node/certificate_fetcher.h"
 #include "gossip/node/clock_sampler.h"
 #include "gossip/node/node_context.h"
+#include "gossip/node/send_throttle.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/statement.h"
 
@@ -73,6 +74,10 @@ class DatagramPath {
   void SendCertificates(const Statement& to, const std::vector<Hash256>& wanted);
   void RequestCertificates(const Statement& from, const std::vector<Hash256>& missing);
   void CountDrop(DropReason reason, const Endpoint& from, KeyId key_id = {});
+  // The first of the member's addresses for which a socket is bound, or null.
+  const Endpoint* AddressOf(const Statement& member) const;
+  // Whether the packet must be dropped to keep room in the send buffer for other members.
+  bool IsThrottled(const SendPacket& action);
   // False if the datagram could not be encrypted or sent.
   bool Send(const Statement& to, std::string_view plaintext, bool hello);
 
@@ -84,6 +89,7 @@ class DatagramPath {
   RttEstimator& rtt_;
   Dialer& dialer_;
   ClockSampler clocks_;
+  SendThrottle throttle_;
   CertificateFetcher fetcher_{context_.options().probe_timeout};
   // Members that sent a forged statement. Their statements are ignored until the given time.
   std::map<std::string, Instant> distrusted_;
