@@ -53,12 +53,16 @@ class Cluster {
   virtual const std::string& name() const = 0;
   // An immutable snapshot. Store the pointer before you loop over its `members`, which include this
   // one and dead ones. `standing.minority` and `standing.isolated` mean that this member is
-  // probably cut off. A restart clears both, even during the partition.
+  // probably cut off. After a restart during the partition, `minority` is set at once if this
+  // member had declared the others dead. Otherwise it waits about 10 s for them. A replica that
+  // restarts without its state cannot know.
   virtual std::shared_ptr<const NodeView> View() const = 0;
   // Delivers items in order, each with a current `view`. The first `body` is a WatchSnapshot. Later
   // ones are an Event (membership), a UserEvent or a ReceivedQuery. If more than
   // `options.queue_max` items wait, a new snapshot replaces them.
-  // It omits user events that arrived before this call. ServerOptions::on_user_event gets those.
+  // The process's first Watch also gets the user events since the start, up to the last 1,024. If
+  // any are missing, kEventsMissed precedes them. If the program has set `on_user_event`, only that
+  // callback gets them.
   [[nodiscard]] virtual std::unique_ptr<Subscription> Watch(WatchCallback callback,
                                                             WatchOptions options = {}) = 0;
   // Replaces the program's tags, which are not stored. On a Server, the operator's value wins.

@@ -289,6 +289,10 @@ void Node::SetStale(StaleSet stale) {
   impl_->Run([&](NodeParts& parts) { parts.state.SetStale(std::move(stale)); });
 }
 
+void Node::SetRosterMinority(bool is_minority) {
+  impl_->Run([&](NodeParts& parts) { parts.views.SetRosterMinority(is_minority); });
+}
+
 absl::StatusOr<uint64_t> Node::UpdateState(const StateUpdate& update) {
   SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
   const bool changes_services = !update.offer.empty() || !update.withdraw.empty();

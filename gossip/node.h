@@ -234,6 +234,11 @@ struct NodeView {
   MemberGroup group{};  // this node's; another member's group is in MemberInfo::owner
   // How far this host's clock is ahead of most other members' clocks; 0 if it is within 30 s.
   int64_t clock_skew_s = 0;
+  // `standing.minority` is set only because of hosts that an agent remembers from before its start.
+  bool is_minority_from_roster = false;
+
+  // The failure detector's own verdict, which sotto's decisions use.
+  bool IsProtocolMinority() const { return standing.minority && !is_minority_from_roster; }
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.
@@ -259,7 +264,8 @@ using WatchBody = std::variant<WatchSnapshot, Event, UserEvent, ReceivedQuery>;
 
 // What a subscription hears, in order. Each item's sequence is one more than that of the item
 // before; a snapshot's is that of the last item it includes (so its own is the previous one's plus
-// `missed`). All subscriptions of a node share the numbers.
+// `missed`). All subscriptions of a node share the numbers. The exception is the earlier user
+// events of the first one, which take the numbers just before its first new item.
 struct WatchItem {
   uint64_t epoch = 0;
   uint64_t sequence = 0;
@@ -274,6 +280,8 @@ struct WatchOptions {
   // This subscription answers queries with Node::Answer. As long as none does, the node says to
   // each at once that there is nothing to say, so that who asks need not wait.
   bool answers_queries = false;
+  // False: this subscription does not count as the first one (see Node::Watch).
+  bool takes_earlier_events = true;
 };
 
 // How long a member took to answer; nothing where it has not in time.
@@ -332,6 +340,8 @@ class Node {
   // Calls `callback` with a snapshot, then with every change, until the handle is destroyed. The
   // handle may be destroyed anywhere, also in the callback; elsewhere that waits for a call under
   // way, and none follows. It may outlive the node.
+  // After its snapshot, the node's first subscription also gets the user events that have arrived
+  // since the start, up to the last 1,024. If any are missing, kEventsMissed precedes them.
   class Subscription;
   std::unique_ptr<Subscription> Watch(WatchCallback callback, WatchOptions options = {});
 
@@ -343,6 +353,9 @@ class Node {
   std::unique_ptr<Subscription> WatchState(StateWatcher watcher);
   // For Agent, which probes the instances of lost members. It affects only this node's State().
   void SetStale(StaleSet stale);
+  // For Agent, which remembers hosts across a restart. While it is set, views have
+  // `standing.minority`. A change of that flag is an event. The protocol does not see it.
+  void SetRosterMinority(bool is_minority);
   // Changes this member's document atomically, and returns its version. The other members get
   // about five versions a second at most, always with the last. After an error nothing has changed.
   // Errors: those of ApplyStateUpdate, CheckStateVersion and NodeOptions::persist_state.
@@ -446,7 +459,8 @@ class Node {
   // Says something to one member by one datagram, encrypted like all else: it arrives once or not
   // at all, and nobody tells which. For what a later word replaces. Payload up to 1024 bytes, or
   // what one packet holds (`protocol.packet_bytes_max`). Never waits. A member without on_datagram,
-  // or of a version that knows no datagrams, passes over it.
+  // or of a version that knows no datagrams, passes over it. The receiver rejects repeats even
+  // after it has forgotten the sender, for the last 65,536 such senders.
   //   NOT_FOUND MEMBER_UNKNOWN; FAILED_PRECONDITION MEMBER_IS_SELF, NODE_NOT_READY;
   //   INVALID_ARGUMENT DATAGRAM_TOO_LARGE; UNAVAILABLE MEMBER_UNREACHABLE: it is not alive;
   //   RESOURCE_EXHAUSTED DATAGRAM_RATE_LIMITED: more than 256 a second to this member.

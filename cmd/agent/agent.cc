@@ -59,6 +59,7 @@ absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const 
   if (options.on_event) consumers.on_event = std::bind_front(options.on_event, self);
   if (options.on_user_event) consumers.on_user_event = std::bind_front(options.on_user_event, self);
   if (options.on_query) consumers.on_query = std::bind_front(options.on_query, self);
+  consumers.keeps_events_for_watch = !options.on_user_event || host.keeps_events_for_watch;
   AgentParts& parts = *agent->parts_;
   parts.config = static_cast<const AgentConfig&>(options);
   parts.never_stale = std::move(options.never_stale);

@@ -60,6 +60,7 @@ struct AgentOptions : AgentConfig {
   //
   // Membership events. The return of a flapping member is delayed, as for sottod's handlers.
   std::function<void(Agent&, const Event&, const NodeView&)> on_event;
+  // If it is set, the first Watch does not get the user events that arrived before it.
   std::function<void(Agent&, const UserEvent&)> on_user_event;
   // Reply with Node::Answer.
   std::function<void(Agent&, const ReceivedQuery&)> on_query;

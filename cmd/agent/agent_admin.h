@@ -31,6 +31,8 @@ struct AgentHost {
   boost::asio::io_context* io = nullptr;
   bool accept_rollback = false;        // trust a database that is older than this node, once
   const char* member_allow = nullptr;  // for MemberRuleOption; null outside `sotto run`
+  // Only the server uses `on_user_event`, so the program's first Watch needs the earlier events.
+  bool keeps_events_for_watch = false;
 };
 
 class AgentAdmin final : public ClusterAdmin {

@@ -491,6 +491,8 @@ absl::Status AgentParts::Start(const AgentHost& host,
   };
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
   events->Subscribe();
+  hosts->WatchMinority(config.gossip.protocol.show_dead,
+                       std::bind_front(&Node::SetRosterMinority, node.get()));
   queries->Register(CaRotator::kViewTopic,
                     [this](const std::string&, const std::string&) { return ViewDigest(*node); });
   protocol_loop->Release();

@@ -13,8 +13,8 @@ namespace {
 // Null unless this node is cut off, and a peer uses a key that may be newer.
 const Refusal* FindKeyRefusal(const AgentStatus& status, const std::set<KeyId>& former_keys) {
   constexpr int64_t kEvidenceMs = 600'000;
-  const auto& standing = status.view->standing;
-  if (HasMetOthers(*status.view) && !standing.isolated && !standing.minority) return nullptr;
+  const NodeView& view = *status.view;
+  if (HasMetOthers(view) && !view.standing.isolated && !view.IsProtocolMinority()) return nullptr;
   // Keys are compared only after TLS has authenticated the peer, so a stranger cannot cause this.
   const auto found = std::ranges::find_if(status.refusals, [&](const Refusal& refusal) {
     // A peer that uses one of this node's former keys is the one that is locked out.

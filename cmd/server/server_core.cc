@@ -96,7 +96,8 @@ absl::Status ServerCore::StartAgent() {
   // A second server with these settings fails here, before it contacts the cluster.
   SOTTO_RETURN_IF_ERROR(sockets_.Open());
   SOTTO_RETURN_IF_ERROR(process_.BeforeAgentStart());
-  const AgentHost host{&io_, options_.accept_rollback, host_.member_allow};
+  const AgentHost host{&io_, options_.accept_rollback, host_.member_allow,
+                       is_embedded && !options_.on_user_event};
   auto agent = Agent::Start(OptionsOfAgent(), host);
   if (!agent.ok()) mark_if_unused();  // a failed start can create the directory
   SOTTO_ASSIGN_OR_RETURN(agent_, std::move(agent));

@@ -67,6 +67,7 @@ void ViewPublisher::Publish() {
   view->members = protocol.Members(true);
   view->leader = LeaderOf(view->members);
   view->standing = protocol.standing();
+  roster_minority_.AddTo(view.get());
   view->rules = protocol.rules();
   view->group = protocol.own_group();
   view->incarnation = protocol.incarnation();
@@ -86,6 +87,15 @@ void ViewPublisher::PublishIfOutdated() {
   if (is_outdated_ && !context_.stopped()) Publish();
 }
 
+void ViewPublisher::SetRosterMinority(bool is_minority) {
+  if (context_.stopped() || is_minority == roster_minority_.is_set()) return;
+  Flush();
+  Publish();
+  if (auto event = roster_minority_.Set(is_minority, *Current())) Enqueue(*std::move(event));
+  Flush();
+  Publish();
+}
+
 std::shared_ptr<WatchQueue> ViewPublisher::Watch(WatchCallback callback, WatchOptions options) {
   Flush();  // the first snapshot includes the queued items
   PublishIfOutdated();
@@ -93,6 +103,7 @@ std::shared_ptr<WatchQueue> ViewPublisher::Watch(WatchCallback callback, WatchOp
 }
 
 void ViewPublisher::Enqueue(WatchBody body) {
+  watchers_.Remember(body);
   items_.push_back(WatchItem{epoch_, ++last_item_, std::move(body), nullptr});
   is_outdated_ = true;
 }

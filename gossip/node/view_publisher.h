@@ -16,6 +16,7 @@
 #include "gossip/base/time.h"
 #include "gossip/node.h"
 #include "gossip/node/node_watch.h"
+#include "gossip/node/roster_minority.h"
 
 namespace sotto {
 
@@ -34,6 +35,8 @@ class ViewPublisher {
   void Publish();
   void MarkOutdated() { is_outdated_ = true; }
   void PublishIfOutdated();
+  // See Node::SetRosterMinority.
+  void SetRosterMinority(bool is_minority);
 
   std::shared_ptr<WatchQueue> Watch(WatchCallback callback, WatchOptions options);
   // Whether a subscription answers the application's queries.
@@ -56,6 +59,7 @@ class ViewPublisher {
   const std::function<void(NodeView*)> describe_;
   const uint64_t epoch_;
   WatchHub watchers_;
+  RosterMinority roster_minority_;
   std::vector<WatchItem> items_;
   uint64_t last_item_ = 0;
   const std::unique_ptr<Timer> flush_timer_;

@@ -6,16 +6,19 @@
 #include <deque>
 #include <map>
 #include <numeric>
+#include <optional>
 #include <set>
 #include <utility>
 #include <variant>
 
 #include "gossip/base/status_macros.h"
+#include "gossip/node/roster_minority.h"
 #include "gossip/node/state/state_writer.h"
 #include "gossip/testing/sim_cluster_bus.h"
 #include "gossip/testing/sim_cluster_leases.h"
 #include "gossip/testing/sim_cluster_log.h"
 #include "gossip/testing/sim_cluster_member.h"
+#include "gossip/testing/sim_cluster_roster.h"
 #include "gossip/testing/sim_cluster_trial.h"
 #include "gossip/testing/world.h"
 
@@ -92,6 +95,7 @@ class SimCluster::Impl {
         ears_(options.nodes),
         bus_(world_, options.bus) {
     if (Trial* trial = Trial::Current()) trial->log = log_.get();
+    for (uint32_t node = 0; node < world_.size(); ++node) rosters_.emplace_back(world_, node);
     world_.Watch([this](uint32_t node, const Event& event) { Hear(node, event); });
     world_.WatchSaid([this](uint32_t node, const Action& action) {
       if (const auto* datagram = std::get_if<DeliverDatagram>(&action)) Take(node, *datagram);
@@ -197,6 +201,7 @@ class SimCluster::Impl {
     ++ear.epoch;
     ear.sequence = 0;
     ear.queue.clear();
+    ear.minority = {};
     ear.snapshots.assign(ear.callbacks.size(), true);
     // The revisions keep rising, because the watchers stay subscribed.
     ClusterState::Changes gone;
@@ -210,12 +215,17 @@ class SimCluster::Impl {
         SimMember::Host{.view = std::bind_front(&Impl::View, this, node),
                         .update_state = std::bind_front(&Impl::UpdateState, this, node)});
     Schedule(node);
+    for (const Duration delay : rosters_[node].OnStart()) {
+      world_.After(delay, [this, node] { UpdateMinority(node); });
+    }
+    UpdateMinority(node);
   }
 
   void Crash(uint32_t node) {
     if (!world_.running(node)) return;
     earlier_exceptions_[node] = CountExceptions(node);
     RememberPeers(node);
+    rosters_[node].OnStop();
     members_[node]->Stop();
     bus_.Stop(node);
     leases_.Stop(node);
@@ -277,6 +287,7 @@ class SimCluster::Impl {
     view->members = core.Members(true);
     view->leader = LeaderOf(view->members);
     view->standing = core.standing();
+    ears_[node].minority.AddTo(view.get());
     view->rules = core.rules();
     view->group = core.own_group();
     view->incarnation = core.incarnation();
@@ -330,6 +341,7 @@ class SimCluster::Impl {
     std::deque<WatchItem> queue;
     ClusterStateRef state = std::make_shared<const ClusterState>();
     std::deque<StateSubscriber> state_watchers;  // a watcher may add another
+    RosterMinority minority;
     uint64_t epoch = 0;
     uint64_t sequence = 0;
     bool scheduled = false;
@@ -383,6 +395,18 @@ class SimCluster::Impl {
         by);
     Put(node, event);
     bus_.OnEvent(node, event);
+    UpdateMinority(node);
+  }
+
+  void UpdateMinority(uint32_t node) {
+    if (!world_.running(node)) return;
+    RosterMinority& minority = ears_[node].minority;
+    const bool is_minority = rosters_[node].IsMinority();
+    if (is_minority == minority.is_set()) return;
+    if (const std::optional<Event> event = minority.Set(is_minority, *View(node))) {
+      Say(world_.name(node) + " hears: " + event->detail);
+      Put(node, *event);
+    }
   }
 
   // As on a real node, a query that no subscription handles gets an empty answer.
@@ -432,6 +456,7 @@ class SimCluster::Impl {
   std::set<std::shared_ptr<SimMember>> used_members_;  // all that cluster() has returned
   sim::World world_;
   std::vector<Ear> ears_;
+  std::vector<SimRoster> rosters_;
   SimLeases leases_{world_, [this](uint32_t node) { return View(node); }};
   SimBus bus_;
   std::set<std::string> warnings_;

@@ -157,7 +157,7 @@ class SimCluster {
   // What Node::Watch gives at this node: a snapshot at each start, under a new epoch, then every
   // event, also those of SendEvent, and the queries that cluster() handles. Called during Run…;
   // any method but Run… may be called from it. Several callbacks for one node run in the order in
-  // which they were added.
+  // which they were added. They get no earlier user events, and do not count as the first Watch.
   void OnEvent(uint32_t node, WatchCallback callback);
   // As NodeOptions::on_datagram; a later one replaces it.
   void OnDatagram(uint32_t node, std::function<void(const ReceivedMessage&)> callback);

@@ -152,7 +152,9 @@ std::unique_ptr<Cluster::Subscription> SimMember::WatchMessages(MessageCallback 
 // ---- the simulator's inputs ---------------------------------------------------------------------
 
 void SimMember::Publish(const WatchItem& item) {
-  if (!is_stopped() && !watchers_.empty()) watchers_.Publish({&item, 1}, View());
+  if (is_stopped()) return;
+  watchers_.Remember(item.body);
+  if (!watchers_.empty()) watchers_.Publish({&item, 1}, View());
 }
 
 void SimMember::Perform(const Action& action) {

@@ -4,6 +4,8 @@
 
 #include <chrono>
 #include <memory>
+#include <variant>
+#include <vector>
 
 #include "gossip/testing/sim_cluster.h"
 #include "tests/support/status_matchers.h"
@@ -67,6 +69,42 @@ TEST_F(SimMemberTest, ARestartKeepsKeysButNotTheApplicationsInstances) {
     ASSERT_EQ(instances.size(), 1u);
     EXPECT_EQ(instances[0].service.name, "configured");
   }
+}
+
+TEST_F(SimMemberTest, ARestartDuringAPartitionKeepsTheMinority) {
+  const auto is_minority = [&](uint32_t node) {
+    return sim_->cluster(node).View()->standing.minority;
+  };
+  sim_->Partition({{0, 1}, {2}});
+  for (const uint32_t node : {0, 2}) sim_->Restart(node);
+  EXPECT_TRUE(sim_->RunUntil([&] { return is_minority(2); }, 11s));
+  sim_->RunFor(20s);
+  EXPECT_FALSE(is_minority(0));
+  sim_->Restart(2);
+  EXPECT_TRUE(is_minority(2));
+
+  std::vector<EventKind> kinds;
+  const auto watch = sim_->cluster(2).Watch([&](const WatchItem& item) {
+    if (const auto* event = std::get_if<Event>(&item.body)) kinds.push_back(event->kind);
+  });
+  sim_->Heal();
+  EXPECT_TRUE(sim_->RunUntil([&] { return !is_minority(2); }, 120s));
+  sim_->RunFor(1s);
+  EXPECT_THAT(kinds, ::testing::Contains(EventKind::kReconnected));
+}
+
+TEST(SimRosterTest, HostsThatLeftWhileANodeWasDownDoNotCount) {
+  testing::SimCluster sim(5, 7);
+  sim.StartAll();
+  sim.RunFor(10s);
+  sim.Crash(0);
+  for (const uint32_t node : {2, 3, 4}) {
+    sim.Leave(node);
+    sim.RunFor(5s);
+    sim.Crash(node);
+  }
+  sim.Restart(0);
+  EXPECT_FALSE(sim.RunUntil([&] { return sim.cluster(0).View()->standing.minority; }, 30s));
 }
 
 TEST_F(SimMemberTest, AQueryNamesTheMemberBehindAPartition) {

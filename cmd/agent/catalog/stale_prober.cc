@@ -272,7 +272,7 @@ StalePolicy::Reach StaleProber::CountReach() const {
   const size_t alive = CountInState(*view_, MemberState::kAlive);
   size_t suspect = CountInState(*view_, MemberState::kSuspect);
   for (const std::string& name : awaited_) suspect += OwnerIn(*view_, name) == nullptr ? 1U : 0U;
-  if (view_->standing.isolated || view_->standing.minority || (is_alone_ && suspect == 0)) {
+  if (view_->standing.isolated || view_->IsProtocolMinority() || (is_alone_ && suspect == 0)) {
     return StalePolicy::Reach::kHalfOrLess;
   }
   const Roster::Census census = roster_.Get();

@@ -60,7 +60,7 @@ void AddStanding(const AgentStatus& s, Notes& notes) {
   }
   if (standing.isolated) {
     notes.push_back(findings::kIsolated.Note());
-  } else if (standing.minority) {
+  } else if (s.view->IsProtocolMinority()) {
     notes.push_back(findings::kMinority.Note());
   }
   if (!standing.announced && !standing.name_conflict && s.up_s > kAnnounceS) {
@@ -73,7 +73,8 @@ void AddStanding(const AgentStatus& s, Notes& notes) {
     notes.push_back(findings::kSendsRefused.Note(standing.sends_refused));
   }
   // The members stop sending to a node that is cut off, so silence does not prove a recovery.
-  const bool may_last = standing.has_key_errors || standing.isolated || standing.minority;
+  const bool may_last =
+      standing.has_key_errors || standing.isolated || s.view->IsProtocolMinority();
   if (may_last && s.key_trouble_s_ago && *s.key_trouble_s_ago < kKeyTroubleS) {
     notes.push_back(findings::kKeyTrouble.Note(std::lround(*s.key_trouble_s_ago)));
   }
@@ -313,7 +314,7 @@ void AddRefusals(const AgentStatus& s, Notes& notes) {
   const std::string counts = absl::StrJoin(by_code, ", ", absl::PairFormatter(" "));
   // A stranger may connect to any node. A node that no member accepts has the wrong key or CA.
   const bool is_alone = IsAlone(*s.view);
-  const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
+  const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->IsProtocolMinority();
   if (is_cut_off && revoked != nullptr && !HasNote(notes, codes::kEvicted)) {
     notes.push_back(findings::kEvictedByPeer.Note(revoked->peer));
   }

@@ -99,8 +99,10 @@ EventFeed::~EventFeed() = default;
 std::vector<std::string> EventFeed::Flapping() { return gate_->Held(); }
 
 void EventFeed::Subscribe() {
-  subscription_ = node_->Watch(std::bind_front(&EventFeed::OnItem, this),
-                               WatchOptions{.answers_queries = consumers_.on_query != nullptr});
+  subscription_ =
+      node_->Watch(std::bind_front(&EventFeed::OnItem, this),
+                   WatchOptions{.answers_queries = consumers_.on_query != nullptr,
+                                .takes_earlier_events = !consumers_.keeps_events_for_watch});
 }
 
 void EventFeed::OnItem(const WatchItem& item) {

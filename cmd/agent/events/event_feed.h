@@ -30,6 +30,8 @@ class EventFeed {
     std::function<void(const UserEvent&)> on_user_event;  // may be null
     std::function<void(const ReceivedQuery&)> on_query;   // null: queries get an empty answer
     LogSink log;
+    // The application's first Watch gets the user events that arrive before it.
+    bool keeps_events_for_watch = false;
   };
 
   EventFeed(boost::asio::io_context& io, Node* node, Consumers consumers);

@@ -48,7 +48,7 @@ SqlTime In(milliseconds time) { return std::chrono::steady_clock::now() + time; 
 
 // Others may be there that this node does not see.
 bool IsUrgent(const NodeView& view) {
-  return IsAlone(view) || view.standing.isolated || view.standing.minority;
+  return IsAlone(view) || view.standing.isolated || view.IsProtocolMinority();
 }
 
 // Who has left, or is silent because another runs under its name, does not want to be found.

@@ -99,6 +99,7 @@ KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> 
 }
 
 bool KnownHosts::Step() {
+  UpdateMinority();  // before the disk can delay it
   Store();
   const std::shared_ptr<const NodeView> view = env_.View();
   const Instant now = env_.Now();
@@ -121,6 +122,7 @@ bool KnownHosts::Step() {
     Compare(*view);
   }
   if (ends_wait || compares) Store();
+  UpdateMinority();
   ApplyForgotten(*env_.View());
   const bool forgets_soon = ForgetEvicted(*env_.View());
   CheckRevocation();
@@ -393,7 +395,7 @@ bool KnownHosts::ReportMissing(const NodeView& view) {
   std::vector<MemberInfo> missing = Dead();
   std::erase_if(missing, [&](const MemberInfo& one) { return !unreported_.contains(one.name); });
   const bool is_outnumbered = !missing.empty() && roster_.Get().Voters().first < missing.size();
-  if (live_.empty() || view.standing.isolated || view.standing.minority || is_outnumbered) {
+  if (live_.empty() || view.standing.isolated || view.IsProtocolMinority() || is_outnumbered) {
     report_at_ = Instant::Never();
     return false;
   }
@@ -407,17 +409,16 @@ bool KnownHosts::ReportMissing(const NodeView& view) {
   return false;
 }
 
-void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const {
-  const std::shared_ptr<const NodeView> view = env_.View();
-  const Standing& standing = view->standing;
+std::optional<KnownHosts::Minority> KnownHosts::FindMinority(const NodeView& view,
+                                                             Duration show_dead) const {
   const std::vector<MemberInfo> earlier = Dead();
-  if (earlier.empty() || standing.isolated || standing.minority || standing.left) return;
+  if (earlier.empty() || view.standing.left) return std::nullopt;
   const Roster::Census census = roster_.Get();
   std::set<std::string> live, dead;
   for (const std::string& name : roster_.Awaited()) {
     if (census.Knows(name)) live.insert(name);
   }
-  for (const std::vector<MemberInfo>* members : {&view->members, &earlier}) {
+  for (const std::vector<MemberInfo>* members : {&view.members, &earlier}) {
     for (const MemberInfo& member : *members) {
       const bool is_permanent =
           member.is_self ? !census.is_self_ephemeral
@@ -428,8 +429,32 @@ void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) co
         dead.insert(member.name);
     }
   }
-  if (live.size() >= dead.size()) return;
-  notes->push_back(findings::kMinorityAfterRestart.Note(dead.size(), live.size() + dead.size()));
+  if (live.size() >= dead.size()) return std::nullopt;
+  return Minority{dead.size(), live.size() + dead.size()};
+}
+
+void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const {
+  const std::shared_ptr<const NodeView> view = env_.View();
+  if (view->standing.isolated || view->IsProtocolMinority()) return;
+  if (const std::optional<Minority> minority = FindMinority(*view, show_dead)) {
+    notes->push_back(findings::kMinorityAfterRestart.Note(minority->dead, minority->known));
+  }
+}
+
+void KnownHosts::WatchMinority(Duration show_dead, std::function<void(bool)> on_change) {
+  {
+    const MutexLock lock(minority_mutex_);
+    show_dead_ = show_dead;
+    on_minority_ = std::move(on_change);
+  }
+  UpdateMinority();
+}
+
+void KnownHosts::UpdateMinority() {
+  const MutexLock lock(minority_mutex_);
+  if (!on_minority_) return;
+  const bool is_minority = FindMinority(*env_.View(), show_dead_).has_value();
+  if (is_minority_.exchange(is_minority) != is_minority) on_minority_(is_minority);
 }
 
 std::optional<MemberState> KnownHosts::DownState(const std::string& name) const {

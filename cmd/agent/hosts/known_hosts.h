@@ -4,6 +4,7 @@
 // the other hosts, so that a restart changes no verdict:
 // - It lists the dead hosts that the member table lacks.
 // - It waits for the hosts that were live when this node stopped, and then declares them dead.
+// - It tells the node when those hosts put it in the minority.
 // - It compares verdicts with the other members after a start or a partition. A node thus learns
 //   which hosts left or were forgotten in its absence. A new node learns which hosts are dead.
 // - It removes the hosts from the member table that were evicted while this node was cut off.
@@ -14,6 +15,7 @@
 #ifndef SOTTO_CMD_AGENT_HOSTS_KNOWN_HOSTS_H_
 #define SOTTO_CMD_AGENT_HOSTS_KNOWN_HOSTS_H_
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <map>
@@ -47,7 +49,10 @@ class KnownHosts final : public Reconciler {
              std::function<void(const MemberInfo&)> on_missing = nullptr);
 
   // Wake it after each change of the member table, and after Answer.
-  bool IsDue() override { return is_unfinished_ || env_.Now() >= next_revocation_check_; }
+  // A minority also ends without a change, when its dead hosts no longer count.
+  bool IsDue() override {
+    return is_unfinished_ || is_minority_ || env_.Now() >= next_revocation_check_;
+  }
   bool Step() override;
   // Stores the node's first peer without waiting for kPause. A node that restarts without a peer
   // dials nobody, and would never learn that it was evicted.
@@ -62,6 +67,8 @@ class KnownHosts final : public Reconciler {
   // Adds MINORITY if only those hosts put this node in the minority. As in the member table, a
   // dead host counts for `show_dead`. It does not block.
   void AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const;
+  // Calls `on_change` when such a minority begins or ends: now, and from later steps.
+  void WatchMinority(Duration show_dead, std::function<void(bool)> on_change);
   // kDead or kLeft for a permanent host that the roster counts as down.
   std::optional<MemberState> DownState(const std::string& name) const;
   // The event to report; none if it only repeats a death from before the start. One call at a time.
@@ -103,6 +110,14 @@ class KnownHosts final : public Reconciler {
     KnownHosts& owner_;
   };
 
+  struct Minority {
+    size_t dead = 0;
+    size_t known = 0;
+  };
+
+  // Counts the member table and the roster. It finds none if the table lists all dead hosts.
+  std::optional<Minority> FindMinority(const NodeView& view, Duration show_dead) const;
+  void UpdateMinority();
   void NoteArrivals(const NodeView& view, bool has_reset);
   // Returns the hosts whose death the members cannot confirm.
   std::set<std::string> Compare(const NodeView& view);
@@ -139,6 +154,11 @@ class KnownHosts final : public Reconciler {
   std::vector<std::string> live_;  // at the last step, sorted, without this node
   bool must_compare_ = true;
   bool is_unfinished_ = true;
+
+  Mutex minority_mutex_;  // held while on_minority_ runs; before mutex_
+  Duration show_dead_ ABSL_GUARDED_BY(minority_mutex_);
+  std::function<void(bool)> on_minority_ ABSL_GUARDED_BY(minority_mutex_);
+  std::atomic<bool> is_minority_{false};  // as last reported
 
   Mutex store_mutex_;  // held while the disk writes; before mutex_
   const std::unique_ptr<PeerBook> peers_ ABSL_PT_GUARDED_BY(store_mutex_);

@@ -200,6 +200,24 @@ TEST_P(ClusterContract, WatchGivesASnapshotAndThenTagsEventsAndALeave) {
   EXPECT_THAT(n1().Offer({.name = "web", .port = 80}), HasCode("NODE_NOT_READY"));
 }
 
+TEST_P(ClusterContract, OnlyTheFirstWatchGetsEarlierEvents) {
+  const auto watch = [this](const std::string& label, const WatchOptions& options) {
+    const auto on_item = [this, label](const WatchItem& item) {
+      if (const auto* user = std::get_if<UserEvent>(&item.body)) Record(label, " ", user->name);
+    };
+    return n0().Watch(on_item, options);
+  };
+  auto observer = watch("observer", {.takes_earlier_events = false});
+  SOTTO_ASSERT_OK(n1().SendEvent("deploy", ""));
+  EXPECT_THAT(Take(1), ElementsAre("observer deploy"));
+  observer.reset();
+
+  const auto first = watch("first", {});
+  const auto second = watch("second", {});
+  SOTTO_ASSERT_OK(n1().SendEvent("later", ""));
+  EXPECT_THAT(Take(3), UnorderedElementsAre("first deploy", "first later", "second later"));
+}
+
 TEST_P(ClusterContract, StateAndServicesReachTheOtherMember) {
   const auto keys = n0().WatchState(WatchPrefix("load", [this](const auto& changes) {
     for (const StateChange& change : changes) Record(change.member, " ", change.set.at("load"));

@@ -261,6 +261,51 @@ TEST_F(EmbeddedServer, CallbacksRunBesideTheHandlersAndTheHistory) {
   EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(1)["app"] == "left"; }));
 }
 
+TEST_F(EmbeddedServer, TheFirstWatchGetsEarlierEventsUnlessTheProgramHasACallback) {
+  for (const bool has_callback : {false, true}) {
+    if (has_callback) options_.on_user_event = [](Agent&, const UserEvent&) {};
+    SOTTO_ASSERT_OK(Start());
+    ASSERT_TRUE(Eventually([&] { return node().SendEvent("earlier", "").ok(); }));
+    ASSERT_TRUE(Eventually([&] { return Get("/v1/events").find("earlier") != std::string::npos; }));
+    std::atomic<int> earlier{0}, later{0};
+    const auto watch = server_->agent().cluster().Watch([&](const WatchItem& item) {
+      const auto* event = std::get_if<UserEvent>(&item.body);
+      earlier += event != nullptr && event->name == "earlier";
+      later += event != nullptr && event->name == "later";
+    });
+    SOTTO_ASSERT_OK(node().SendEvent("later", ""));
+    ASSERT_TRUE(Eventually([&] { return later == 1; }));
+    EXPECT_EQ(earlier, has_callback ? 0 : 1);
+  }
+}
+
+TEST_F(EmbeddedServer, ARestartKeepsTheMinority) {
+  SOTTO_ASSERT_OK(Start());
+  for (const int peer : {1, 2}) {
+    SOTTO_ASSERT_OK(lab_->AddNode({}));
+    SOTTO_ASSERT_OK(lab_->Start(peer));
+  }
+  ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30)));
+  server_.reset();
+  for (const int peer : {1, 2}) lab_->Kill(peer);
+  options_.on_event = [this](Agent&, const Event& event, const NodeView&) {
+    calls_ += event.kind == EventKind::kMinority;
+  };
+  SOTTO_ASSERT_OK(Start());
+  ASSERT_TRUE(Eventually([&] { return calls_ == 1; }, Seconds(60)));
+  EXPECT_TRUE(node().View()->standing.minority);
+
+  // The roster now lists the peers as dead, so the node does not wait for them.
+  SOTTO_ASSERT_OK(Start());
+  EXPECT_TRUE(node().View()->standing.minority);
+  EXPECT_FALSE(node().View()->IsProtocolMinority());
+  EXPECT_THAT(Get("/v1/status"), HasSubstr("2 of the 3 known members as dead"));
+
+  SOTTO_ASSERT_OK(lab_->Start(1));
+  EXPECT_TRUE(Eventually([&] { return !node().View()->standing.minority; }, Seconds(60)));
+  EXPECT_THAT(Get("/v1/status"), Not(HasSubstr("known members as dead")));
+}
+
 TEST_F(EmbeddedServer, OnlyAQueryThatNobodyHandlesGetsAnEmptyAnswer) {
   SOTTO_ASSERT_OK(Start());
   ASSERT_TRUE(Eventually([&] { return node().View()->standing.announced; }));

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -213,7 +214,7 @@ TEST_F(NodePartTest, ViewReturnsThePreviousViewWhileTheNodeIsLocked) {
 
 TEST_F(NodePartTest, ASubscriptionGetsASnapshotAndThenOnlyLaterItems) {
   std::vector<WatchItem> items;
-  views_->Enqueue(UserEvent{});
+  views_->Enqueue(Event{});
   const auto queue = views_->Watch([&](const WatchItem& item) { items.push_back(item); }, {});
   views_->Enqueue(UserEvent{});
   EXPECT_EQ(views_->View()->last_item, 2u);  // this flushes the second item
@@ -223,6 +224,87 @@ TEST_F(NodePartTest, ASubscriptionGetsASnapshotAndThenOnlyLaterItems) {
   EXPECT_EQ(items[0].sequence, 1u);
   EXPECT_TRUE(std::holds_alternative<UserEvent>(items[1].body));
   EXPECT_EQ(items[1].sequence, 2u);
+}
+
+// Appends a word for each item, and checks that the numbers have no gap.
+WatchCallback DescribeItemsTo(std::vector<std::string>* words) {
+  return [words, last = uint64_t{0}](const WatchItem& item) mutable {
+    if (const auto* snapshot = std::get_if<WatchSnapshot>(&item.body)) {
+      words->push_back(absl::StrCat("snapshot ", snapshot->missed));
+    } else {
+      EXPECT_EQ(item.sequence, last + 1);
+      const auto* event = std::get_if<Event>(&item.body);
+      words->emplace_back(event ? ToString(event->kind) : std::get<UserEvent>(item.body).name);
+    }
+    EXPECT_LE(item.sequence, item.view->last_item);
+    last = item.sequence;
+  };
+}
+
+UserEvent UserEventNamed(std::string name) {
+  UserEvent event;
+  event.name = std::move(name);
+  return event;
+}
+
+TEST_F(NodePartTest, OnlyTheFirstSubscriptionGetsEarlierUserEvents) {
+  std::vector<std::string> own, first, second;
+  views_->Enqueue(UserEventNamed("one"));
+  views_->Enqueue(Event{});
+  const auto own_queue = views_->Watch(DescribeItemsTo(&own), {.takes_earlier_events = false});
+  views_->Enqueue(UserEventNamed("two"));
+  const auto first_queue = views_->Watch(DescribeItemsTo(&first), {.queue_max = 1});
+  const auto second_queue = views_->Watch(DescribeItemsTo(&second), {});
+  views_->Enqueue(UserEventNamed("three"));
+  views_->Flush();
+  RunLoop();
+  EXPECT_EQ(own, (std::vector<std::string>{"snapshot 0", "two", "three"}));
+  EXPECT_EQ(first, (std::vector<std::string>{"snapshot 0", "one", "two", "three"}));
+  EXPECT_EQ(second, (std::vector<std::string>{"snapshot 0", "three"}));
+}
+
+TEST_F(NodePartTest, TheFirstSubscriptionGetsANoticeBeyondTheLimitOfEarlierEvents) {
+  std::vector<std::string> words;
+  for (int i = 0; i <= 1'024; ++i) views_->Enqueue(UserEventNamed(absl::StrCat(i)));
+  const auto queue = views_->Watch(DescribeItemsTo(&words), {});
+  RunLoop();
+  ASSERT_EQ(words.size(), 1'026u);
+  EXPECT_EQ(words[1], "events_missed");
+  EXPECT_EQ(words[2], "1");
+  EXPECT_EQ(words.back(), "1024");
+}
+
+TEST_F(NodePartTest, TheFirstSubscriptionLearnsOfEventsThatTheNodeMissedEarlier) {
+  std::vector<std::string> words;
+  Event missed;
+  missed.kind = EventKind::kEventsMissed;
+  views_->Enqueue(missed);
+  const auto queue = views_->Watch(DescribeItemsTo(&words), {});
+  RunLoop();
+  EXPECT_EQ(words, (std::vector<std::string>{"snapshot 0", "events_missed"}));
+}
+
+TEST_F(NodePartTest, AnOverflowCountsTheEarlierEventsAsMissed) {
+  std::vector<std::string> words;
+  views_->Enqueue(UserEventNamed("earlier"));
+  const auto queue = views_->Watch(DescribeItemsTo(&words), {.queue_max = 1});
+  for (int i = 0; i < 2; ++i) views_->Enqueue(Event{});
+  views_->Flush();
+  RunLoop();
+  EXPECT_EQ(words, std::vector<std::string>{"snapshot 3"});
+}
+
+TEST_F(NodePartTest, TheRostersMinorityChangesTheViewButNotTheProtocol) {
+  std::vector<std::string> words;
+  const auto queue = views_->Watch(DescribeItemsTo(&words), {});
+  for (int i = 0; i < 2; ++i) views_->SetRosterMinority(true);
+  EXPECT_TRUE(views_->View()->standing.minority);
+  EXPECT_FALSE(views_->View()->IsProtocolMinority());
+  EXPECT_FALSE(context_->protocol().standing().minority);
+  views_->SetRosterMinority(false);
+  EXPECT_FALSE(views_->View()->standing.minority);
+  RunLoop();
+  EXPECT_EQ(words, (std::vector<std::string>{"snapshot 0", "minority", "reconnected"}));
 }
 
 TEST_F(NodePartTest, TheCoordinateIsSentOnlyOnAnAckWithRoomAndOncePerInterval) {

@@ -15,10 +15,11 @@ void KeyThread::Begin(Node* node, const LogSink& log) {
   // A host that this node meets must be on disk before it can be gone again. On a database server
   // its row does that.
   const bool must_store = keys_->parts().sharing.is_kept();
-  subscription_ = node->Watch([this, must_store](const WatchItem& item) {
+  const auto on_item = [this, must_store](const WatchItem& item) {
     const Event* event = std::get_if<Event>(&item.body);
     if (event != nullptr && event->kind == EventKind::kJoined && must_store) Wake(KeyWake::kHint);
-  });
+  };
+  subscription_ = node->Watch(on_item, {.takes_earlier_events = false});
   thread_ = std::thread([this] { Run(); });
 }
 

@@ -182,6 +182,31 @@ TEST_F(KnownHostsTest, AResetCoversAnAdmissionThatIsDatedInTheFuture) {
   EXPECT_EQ(roster.Newcomers().size(), 1u);
 }
 
+TEST_F(KnownHostsTest, ReportsAMinorityThatOnlyTheRosterShows) {
+  std::vector<bool> changes;
+  const auto restart = [&] {
+    a_.Restart();
+    changes.clear();
+    a_.hosts->WatchMinority(Duration::Minutes(1), [&](bool is) { changes.push_back(is); });
+  };
+  restart();
+  a_.RunFor(10);
+  EXPECT_THAT(changes, IsEmpty());
+  a_.RunFor(1);
+  EXPECT_THAT(changes, ElementsAre(true));
+
+  restart();
+  EXPECT_THAT(changes, ElementsAre(true));
+  a_.See("b", kAlive);
+  EXPECT_THAT(changes, ElementsAre(true, false));
+  a_.See("b", kDead);
+  EXPECT_THAT(changes, ElementsAre(true, false, true));
+  a_.now += Duration::Minutes(2);
+  ASSERT_TRUE(a_.hosts->IsDue());
+  a_.hosts->Step();
+  EXPECT_THAT(changes, ElementsAre(true, false, true, false));
+}
+
 TEST_F(KnownHostsTest, WaitsOnlyForTheHostsThatWereLive) {
   a_.delays_s["ephemeral"] = 60;
   a_.See("ephemeral", kAlive);
