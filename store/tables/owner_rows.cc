@@ -120,6 +120,21 @@ absl::Status WriteOnlyKey(SqlTransaction& transaction, const KeyRows& rows, cons
 
 }  // namespace
 
+absl::StatusOr<bool> HasClusterRows(SqlTransaction& transaction, std::string_view cluster) {
+  for (const char* table : {"ClusterKeyHistory", "ClusterKeys", "ClusterMembers", "ClusterMoves"}) {
+    SOTTO_ASSIGN_OR_RETURN(
+        const SqlResult rows,
+        transaction.Run(absl::StrCat("SELECT 1 FROM ", table, " WHERE ClusterName = ? LIMIT 1"),
+                        {cluster}));
+    if (!rows.rows.empty()) return true;
+  }
+  SOTTO_ASSIGN_OR_RETURN(
+      const SqlResult hints,
+      transaction.Run("SELECT 1 FROM ClusterDiscovery WHERE Type = ? AND ClusterName = ? LIMIT 1",
+                      {kDiscoveryType, cluster}));
+  return !hints.rows.empty();
+}
+
 // A new cluster writes its identity before its first key.
 absl::StatusOr<bool> HasOtherClusters(SqlTransaction& transaction, std::string_view cluster) {
   for (const char* sql :

@@ -25,6 +25,8 @@ inline constexpr std::string_view kSharedRowNote = "shared-row";
 // A member other than `node` that has a row; empty if there is none.
 absl::StatusOr<std::string> FindOtherMember(SqlTransaction& transaction, std::string_view cluster,
                                             std::string_view node);
+// Whether one of sotto's own tables has a row of this cluster.
+absl::StatusOr<bool> HasClusterRows(SqlTransaction& transaction, std::string_view cluster);
 // Whether another cluster has keys or an identity, with or without members.
 absl::StatusOr<bool> HasOtherClusters(SqlTransaction& transaction, std::string_view cluster);
 // The other clusters that have keys.

@@ -28,6 +28,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "store/data_load.h"
+#include "store/files/state_directory.h"
 #include "store/ignored_tables.h"
 #include "store/open_store.h"
 #include "store/schema.h"
@@ -36,6 +37,7 @@
 #include "store/tables/key_table.h"
 #include "store/tables/lease_rows.h"
 #include "store/tables/local_server.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
@@ -271,10 +273,28 @@ absl::Status RenumberAfterMove(const KeyStartup& start, FirstKeys* keys) {
   return start.state->BumpWithKeys(generation, removed).status();
 }
 
-// A cluster whose key this node has just created has no voters, so database locks need no gate.
-// An adopted key does not prove that. After a failure, the gate creates the row.
+bool HasLockGate(const AgentConfig& config) {
+  return UsesDatabaseLocks(config) && IsServerStore(config);
+}
+
+// Whether nothing suggests that the cluster has run before. Call it before the first write.
+bool IsNewCluster(const KeyStartup& start, Database& database) {
+  const NodeState& state = *start.state;
+  const StateDirectory directory(state.folder());
+  const bool has_state = state.boot_number() != 0 || !state.recovered().ok() ||
+                         !start.peers.empty() || directory.Has(StateFile::kLeases) ||
+                         directory.Has(StateFile::kLockVoters);
+  if (has_state || !start.config.gossip.join.empty()) return false;
+  const auto has_rows = [&start](SqlTransaction& transaction) {
+    return HasClusterRows(transaction, start.config.node.cluster);
+  };
+  return !TransactForValue(database, SqlMode::kRead, has_rows).value_or(true);
+}
+
+// A new cluster has no voters, so database locks need no gate. A key that this node has just
+// created proves that the cluster is new. After a failure, the gate creates the row.
 void SkipLockGate(const AgentConfig& config, Database& database) {
-  if (!UsesDatabaseLocks(config) || !IsServerStore(config)) return;
+  if (!HasLockGate(config)) return;
   const auto add = [&config](SqlTransaction& transaction) {
     return AddLockServerRow(transaction, config.node.cluster);
   };
@@ -298,10 +318,12 @@ absl::Status AdoptFirstKey(const KeyStartup& start, const FirstKeys& keys, KeyTa
   const std::string& node = start.config.node.name;
   KeyPolicy policy = keys.policy;
   if (start.accept_rollback) policy.generation_seen = 0;
+  const bool is_new =
+      policy.may_create && HasLockGate(start.config) && IsNewCluster(start, *keys.database);
   if (policy.may_create) SOTTO_RETURN_IF_ERROR(BeginCluster(start, keys, table));
   const absl::StatusOr<StoredKey> key = KeyOfSystems(start, keys);
   absl::Status status = key.ok() ? table.Adopt(policy, node) : key.status();
-  if (status.ok() && key->created) SkipLockGate(start.config, *keys.database);
+  if (status.ok() && (key->created || is_new)) SkipLockGate(start.config, *keys.database);
   // A cluster that never started must not keep the next one from the shared row.
   if (!status.ok() && policy.may_create) table.ForgetMember(node).IgnoreError();
   return status;
