@@ -38,6 +38,7 @@
 #include "store/files/pending_writes.h"
 #include "store/files/state_directory.h"
 #include "store/tables/lease_rows.h"
+#include "store/tables/server_watch.h"
 
 namespace sotto {
 namespace {
@@ -188,6 +189,7 @@ absl::Status MakeLeases(AgentParts& parts) {
     };
     lease_options.rows =
         std::make_shared<LeaseRows>(std::move(own), config.node.cluster, check_owner);
+    lease_options.servers = std::make_shared<ServerWatch>(config.store.url, StoreOptionsOf(config));
   }
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   return absl::OkStatus();

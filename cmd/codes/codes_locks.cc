@@ -25,7 +25,8 @@ constexpr CodeInfo kLockPages[] = {
     {"LOCK_HELD", "Another process holds the lock.",
      "The holder is running, or it has failed and its lease has not expired yet. After a change of "
      "the voters, the new ones first wait for earlier leases to expire. Nodes also wait one TTL "
-     "after a restart, failover or restore of the database that grants the locks.",
+     "after a restart, failover or restore of the database that grants the locks. After a change "
+     "to locks from the database, they first wait 60 s.",
      "Run `sotto lock ls` to see the holder. Try again later."},
     {"LOCK_INVALID", "The lock name, the TTL, an option or the voter list is invalid.",
      "A name has 1 to 64 letters, digits, dots, underscores or hyphens. It starts with a letter or "
@@ -57,9 +58,9 @@ constexpr CodeInfo kLockPages[] = {
      "No majority of the lock voters is available, or the database cannot grant locks.",
      "With voters, most of them are down, cut off from this node, or cannot write to their disks "
      "in time. They need UDP to this node. With locks.granted_by = \"database\", the database is "
-     "unreachable or read-only, its writes hang, its table lacks the primary key, or some members "
-     "lack this setting. After a change to this setting, nodes also wait 60 s for earlier leases "
-     "to expire.",
+     "unreachable or read-only, two of its servers are writable, its writes hang, its table lacks "
+     "the primary key, or some members lack this setting. After a change to this setting, nodes "
+     "also wait 60 s for earlier leases to expire.",
      "Run `sotto lock voters` to see the cause. Repair the voters or the database if they have "
      "failed. If the cluster has voters and most are permanently lost, see `sotto lock voters "
      "reset --help`."},

@@ -29,7 +29,8 @@ class LeaseEngine {
     std::optional<lease::Usage> usage{};
     // The database, as this node last read it.
     bool is_database = false;
-    std::string problem{};  // why this node cannot get a lock from it
+    std::string problem{};         // why this node cannot get a lock from it
+    bool is_planned_wait = false;  // that problem ends by itself
     std::vector<lease::HeldLease> held{};
     // Live members without locks.granted_by. Empty while there is a problem.
     std::vector<std::string> without_setting{};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,7 @@ constexpr std::chrono::seconds kHandshakeExtensionMax{20};
 constexpr std::chrono::seconds kLookUpExtension{20};
 
 thread_local LookUpLimits scoped_limits;
+thread_local std::optional<ServerPlace> scoped_place;
 
 // What is left, in equal parts for `parts` things to do.
 SqlTime Share(SqlTime deadline, size_t parts) {
@@ -39,25 +41,6 @@ absl::Status LookUpError(const StoreUrl& url, const std::string& host, const abs
                            absl::IsNotFound(error) ? codes::kDbHostUnknown : codes::kDbUnavailable,
                            url.display,
                            absl::StrCat("cannot resolve the host ", host, ": ", error.message()));
-}
-
-// A name that has no address does not keep us from the others.
-absl::StatusOr<std::vector<ServerPlace>> PlacesOf(const StoreUrl& url, SqlTime deadline) {
-  if (url.hosts.empty()) return std::vector<ServerPlace>{{"", "", url.port}};
-  std::vector<std::string> names;
-  for (const StoreHost& host : url.hosts) names.push_back(host.name);
-  LookUpLimits limits = scoped_limits;
-  limits.versions = IpVersions::kConfigured;
-  limits.deadline = deadline;
-  if (!url.is_deadline_strict) limits.extension = kLookUpExtension;
-  const std::vector<HostAddresses> found = LookUpHosts(names, limits);
-  std::vector<ServerPlace> places;
-  for (size_t i = 0; i < names.size(); ++i) {
-    if (!found[i].ok()) continue;
-    for (const std::string& ip : *found[i]) places.push_back({names[i], ip, url.hosts[i].port});
-  }
-  if (places.empty()) return LookUpError(url, names.front(), found.front().status());
-  return places;
 }
 
 std::vector<std::string_view> WishesOf(const StoreUrl& url, size_t places) {
@@ -105,10 +88,33 @@ LookUpScope::LookUpScope(bool is_first, std::stop_token stop) {
 
 LookUpScope::~LookUpScope() { scoped_limits = {}; }
 
+OnePlaceScope::OnePlaceScope(ServerPlace place) { scoped_place = std::move(place); }
+
+OnePlaceScope::~OnePlaceScope() { scoped_place.reset(); }
+
+absl::StatusOr<std::vector<ServerPlace>> ServerPlacesOf(const StoreUrl& url, SqlTime deadline) {
+  if (url.hosts.empty()) return std::vector<ServerPlace>{{"", "", url.port}};
+  std::vector<std::string> names;
+  for (const StoreHost& host : url.hosts) names.push_back(host.name);
+  LookUpLimits limits = scoped_limits;
+  limits.versions = IpVersions::kConfigured;
+  limits.deadline = deadline;
+  if (!url.is_deadline_strict) limits.extension = kLookUpExtension;
+  const std::vector<HostAddresses> found = LookUpHosts(names, limits);
+  std::vector<ServerPlace> places;
+  for (size_t i = 0; i < names.size(); ++i) {
+    if (!found[i].ok()) continue;
+    for (const std::string& ip : *found[i]) places.push_back({names[i], ip, url.hosts[i].port});
+  }
+  if (places.empty()) return LookUpError(url, names.front(), found.front().status());
+  return places;
+}
+
 Connection ServerList::Connect(const StoreUrl& url, SqlTime deadline,
                                const ConnectToPlace& connect) {
+  if (scoped_place) return connect(*scoped_place, "any", deadline);
   const SqlTime asked = Clock::now();
-  SOTTO_ASSIGN_OR_RETURN(std::vector<ServerPlace> places, PlacesOf(url, deadline));
+  SOTTO_ASSIGN_OR_RETURN(std::vector<ServerPlace> places, ServerPlacesOf(url, deadline));
   if (!url.is_deadline_strict) deadline += Clock::now() - asked;
   const std::vector<std::string_view> wishes = WishesOf(url, places.size());
   if (const auto avoided = std::ranges::find(places, avoided_); avoided != places.end()) {

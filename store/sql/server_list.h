@@ -19,6 +19,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "store/sql/sql.h"
@@ -63,6 +64,18 @@ class LookUpScope {
   LookUpScope(const LookUpScope&) = delete;
   LookUpScope& operator=(const LookUpScope&) = delete;
 };
+
+// Makes ServerList::Connect on this thread use only this place, whether it is writable or not.
+class OnePlaceScope {
+ public:
+  explicit OnePlaceScope(ServerPlace place);
+  ~OnePlaceScope();
+  OnePlaceScope(const OnePlaceScope&) = delete;
+  OnePlaceScope& operator=(const OnePlaceScope&) = delete;
+};
+
+// Resolves the URL's hosts. It fails only if none of them has an address.
+absl::StatusOr<std::vector<ServerPlace>> ServerPlacesOf(const StoreUrl& url, SqlTime deadline);
 
 class ServerList {
  public:

@@ -41,7 +41,8 @@ SqlTime LeaseDeadline() { return SqlTime::clock::now() + kLeaseStatementTimeout;
 // The parts of the statements that differ between the servers.
 struct LeaseDialect {
   const char* now_ms;
-  const char* epoch;
+  const char* server;  // the arguments of CONCAT that identify the server's process
+  const char* table;   // changes when the table is replaced
   const char* is_writable;
   const char* makes_durable;
   const char* insert;
@@ -55,8 +56,8 @@ struct LeaseDialect {
 // then. The table's file changes with a restore and with TRUNCATE.
 constexpr LeaseDialect kPostgresLeases{
     "CAST(EXTRACT(EPOCH FROM clock_timestamp()) * 1000 AS BIGINT)",
-    "CONCAT(EXTRACT(EPOCH FROM pg_postmaster_start_time()), '/', "
-    "pg_relation_filenode('ClusterKeyHistory'))",
+    "EXTRACT(EPOCH FROM pg_postmaster_start_time()), '/'",
+    "pg_relation_filenode('ClusterKeyHistory')",
     "NOT pg_is_in_recovery() AND current_setting('default_transaction_read_only') = 'off'",
     " AND CASE WHEN current_setting('synchronous_commit') = 'off' "
     "THEN set_config('synchronous_commit', 'local', true) ELSE '' END IS NOT NULL",
@@ -72,9 +73,9 @@ constexpr LeaseDialect kPostgresLeases{
 // The upper bits of UUID_SHORT() are the server's start time. Reading them needs no privilege.
 constexpr LeaseDialect kMysqlLeases{
     "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000",
-    "CONCAT(@@server_id, '/', UUID_SHORT() >> 24, '/', COALESCE((SELECT "
-    "MAX(UNIX_TIMESTAMP(create_time)) FROM information_schema.tables WHERE table_schema = "
-    "DATABASE() AND table_name = 'ClusterKeyHistory'), 0))",
+    "@@server_id, '/', UUID_SHORT() >> 24, '/'",
+    "COALESCE((SELECT MAX(UNIX_TIMESTAMP(create_time)) FROM information_schema.tables WHERE "
+    "table_schema = DATABASE() AND table_name = 'ClusterKeyHistory'), 0)",
     "CONCAT(@@GLOBAL.read_only) IN ('0', 'OFF') AND CONCAT(@@GLOBAL.innodb_read_only) IN ('0', "
     "'OFF')",
     "", "INSERT IGNORE", "",
@@ -115,7 +116,7 @@ SqlStatement LeaseStatement(SqlDialect dialect, std::string_view cluster, std::s
         "ClusterName = $CLUSTER AND At = -2 AND Id = 'identity') AS i)"},
        {"$ROWS", "ClusterName = $CLUSTER AND At = -3"},
        {"$NOW", words.now_ms},
-       {"$EPOCH", words.epoch},
+       {"$EPOCH", absl::StrCat("CONCAT(", words.server, ", ", words.table, ")")},
        {"$WRITABLE", words.is_writable},
        {"$DURABLE", words.makes_durable},
        {"$LACKS_KEY", words.lacks_key},
@@ -420,6 +421,19 @@ absl::StatusOr<std::set<std::string>> LeaseRows::ReadMembers() {
     if (const std::string* name = result.Text(i, 0)) names.insert(*name);
   }
   return names;
+}
+
+absl::StatusOr<std::string> ReadWritableServer(SqlConnection& connection, SqlTime deadline) {
+  const LeaseDialect& words = LeaseDialectOf(connection.dialect());
+  const std::string sql = absl::StrCat("SELECT CASE WHEN ", words.is_writable, " THEN CONCAT(",
+                                       words.server, ") ELSE '' END");
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, connection.Run(sql, {}, deadline));
+  const std::string* server = result.Text(0, 0);
+  return server == nullptr ? "" : *server;
+}
+
+bool IsEpochOfServer(std::string_view epoch, const std::string& server) {
+  return epoch.starts_with(server);
 }
 
 // The row names no epoch, so each node still waits one TTL.

@@ -36,7 +36,7 @@ class LeaseRows {
   // `database` is on a server. A read runs `check_owner` when it finds a new identity note.
   LeaseRows(std::shared_ptr<Database> database, std::string cluster, Database::Body check_owner);
 
-  // It leaves `awaited`, `may_have_voters` and `has_peers` to the caller.
+  // It leaves the fields about the members and the other servers to the caller.
   absl::StatusOr<lease::RowSnapshot> Read(const lease::RowRead& read);
   // Returns whether the condition held, and the identity note is still the one that passed the
   // check. If none has passed, it reads first. While two earlier writes still hang on the server,
@@ -64,6 +64,12 @@ class LeaseRows {
   size_t held_rows_ = 0;                 // in the last scan
   std::optional<std::string> identity_;  // the note of the last check, unless that failed
 };
+
+// Returns a text that identifies the server's process, or an empty one if the server is read-only.
+// It needs no table.
+absl::StatusOr<std::string> ReadWritableServer(SqlConnection& connection, SqlTime deadline);
+// Whether a snapshot's epoch comes from the server with that text.
+bool IsEpochOfServer(std::string_view epoch, const std::string& server);
 
 // For a cluster that has just got its first key: lets the database grant locks without the gate.
 absl::Status AddLockServerRow(SqlTransaction& transaction, std::string_view cluster);

@@ -11,6 +11,7 @@ import pathlib
 import random
 import re
 import signal
+import socket
 import sys
 import time
 import unittest
@@ -19,7 +20,7 @@ sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 sys.path.append(os.path.dirname(__file__))
 from host_network import HostNetwork  # noqa: E402
 from local_cluster import skip_without_root, temporary_directory  # noqa: E402
-from lock_databases import MariadbServer, PostgresServer, Replicas  # noqa: E402
+from lock_databases import MariadbServer, PostgresServer, Relay, Replicas  # noqa: E402
 from lock_trial import TTL_S, Trial  # noqa: E402
 from waiting import wait_for  # noqa: E402
 
@@ -201,18 +202,6 @@ class SingleReplicaTest(unittest.TestCase):
         self.sql = self.replicas.server.sql
         self.name = self.replicas.deploy(0)
 
-    def test_an_adopted_key_does_not_skip_the_gate(self):
-        server_row = "SELECT Id FROM ClusterKeyHistory WHERE At = -3 AND Id = 'server'"
-        self.assertEqual(self.sql(server_row), "server\n")
-        self.replicas.stop(self.name)
-        self.sql("".join(f"DELETE FROM {table};" for table in TABLES if table != "Systems"))
-        name = self.replicas.deploy(0)
-        self.assertEqual(self.sql(server_row), "")
-        self.assertIn("until all earlier leases", self.replicas.call(0, "leases")["problem"])
-        status = wait_for("a finding", lambda: "LOCK_NO_MAJORITY" in (
-            text := self.replicas.attempt(name, "status").stdout) and text)
-        self.assertNotIn("Repair", status)
-
     def test_a_copy_of_the_store_says_that_locked_jobs_stop(self):
         urls = [self.replicas.kind.url(self.replicas.front.directory, name)
                 for name in ("app", "copy")]
@@ -246,6 +235,141 @@ class SingleReplicaTest(unittest.TestCase):
                  f"VALUES ('shop', -2, 'identity', 'note', '{note.strip()}')")
         self.assertEqual(self.replicas.call(0, "leases")["state"], "ok")
         self.assertTrue(relay.is_client_waiting)
+
+
+class AdoptedKeyTest(unittest.TestCase):
+    """Systems has a key, which a first replica has left behind."""
+
+    kind = PostgresServer
+
+    def test_only_a_new_cluster_skips_the_gate(self):
+        replicas = self.enterContext(replicas_on(self.kind, 1))
+        sql = replicas.server.sql
+        replicas.deploy(0)
+
+        def adopt(kept="", **options):
+            """Starts a replica on the key, and returns whether the database grants locks."""
+            replicas.stop(replicas.current[0])
+            sql("".join(f"DELETE FROM {table};" for table in TABLES if table != "Systems") + kept)
+            replicas.deploy(0, **options)
+            self.assertEqual(sql("SELECT Action FROM ClusterKeyHistory WHERE Action = 'adopt'"),
+                             "adopt\n")
+            return bool(sql("SELECT Id FROM ClusterKeyHistory WHERE At = -3 AND Id = 'server'"))
+
+        self.assertTrue(adopt())
+        Trial(replicas).must_acquire([0], "job", 2, seconds=45)
+        self.assertFalse(adopt(keep_state=True))
+        self.assertFalse(adopt(variables={"SOTTO_GOSSIP__JOIN": "127.0.0.1:7949"}))
+        self.assertFalse(adopt("INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action) "
+                               "VALUES ('shop', 1, 'earlier', 'remove')"))
+
+        name = replicas.current[0]
+        self.assertIn("until all earlier leases", replicas.call(0, "leases")["problem"])
+        wait_for("a note", lambda: 'code="LOCK_HELD"' in replicas.metrics(0))
+        self.assertRegex(replicas.metrics(0), 'code="LOCK_HELD".*level="note"')
+        self.assertNotIn("LOCK_NO_MAJORITY", replicas.metrics(0))
+        self.assertEqual(replicas.attempt(name, "check").returncode, 0)
+
+        sql("UPDATE ClusterMembers SET Name = 'voter'")
+        wait_for("a warning about the other member",
+                 lambda: 'sotto_health_finding{code="LOCK_NO_MAJORITY"' in replicas.metrics(0))
+
+
+class MariadbAdoptedKeyTest(AdoptedKeyTest):
+    kind = MariadbServer
+
+
+class SeveralServersTest(unittest.TestCase):
+    """Each host reaches the servers through ports on its own loopback device."""
+
+    kind = PostgresServer
+    PRIMARY, PROXY, STANDBY, HANGING, DEAD = (f"127.0.0.1:{port}" for port in range(5001, 5006))
+
+    def setUp(self):
+        self.replicas = self.enterContext(replicas_on(self.kind, 2))
+        self.trial = Trial(self.replicas)
+        for address in (self.PRIMARY, self.PROXY):
+            self.listen(address, self.replicas.front.serve)
+
+    def listen(self, address, use):
+        host, port = address.split(":")
+        for index in range(2):
+            use(self.replicas.network.call_at(
+                index, lambda: socket.create_server((host, int(port)))))
+
+    def deploy(self, host, *servers):
+        return self.replicas.deploy(
+            host, variables={"SOTTO_STORE__URL": self.kind.tcp_url(servers)})
+
+    def add_standby(self):
+        standby = self.replicas.spare()
+        standby.sql(self.replicas.server.dump())
+        standby.set_read_only(True)
+        relay = Relay(self.replicas.root / "standby", standby.directory)
+        self.addCleanup(relay.close)
+        self.listen(self.STANDBY, relay.serve)
+        return standby
+
+    def lock(self, host, lock):
+        return self.replicas.attempt(self.replicas.current[host], "lock", lock, "--ttl", "2s",
+                                     "--no-wait", "--", "true")
+
+    def wait_for_conflict(self, host):
+        status = wait_for("a finding", lambda: "writable" in (text := self.replicas.attempt(
+            self.replicas.current[host], "status").stdout) and text, interval_s=0.5)
+        for expected in ("LOCK_NO_MAJORITY", self.PRIMARY, self.STANDBY):
+            self.assertIn(expected, status)
+
+    def test_a_second_writable_server_stops_new_locks_until_it_is_read_only(self):
+        replicas = self.replicas
+        replicas.deploy(0)
+        standby = self.add_standby()
+        self.listen(self.HANGING, self.enterContext)
+        name = self.deploy(0, self.PRIMARY, self.PROXY, self.STANDBY, self.HANGING, self.DEAD)
+        started = replicas.root / "started"
+        holder = replicas.spawn("holder", replicas.cli(name, "lock", "kept", "--ttl", "8s", "--",
+                                                       "sh", "-c", f"touch {started}; sleep 600"))
+        self.addCleanup(holder.terminate)
+        wait_for("the command runs", started.exists, details=replicas.log_tails)
+        self.assertEqual(self.lock(0, "job").returncode, 0)
+
+        # The node's connection to the primary stays open.
+        standby.set_read_only(False)
+        self.wait_for_conflict(0)
+        self.deploy(1, self.STANDBY, self.PRIMARY)
+        for host, lock in ((1, "kept"), (1, "job"), (0, "job")):
+            self.assertRegex(self.lock(host, lock).stderr, "LOCK_NO_MAJORITY.*writable")
+        self.wait_for_conflict(1)
+        self.assertEqual(replicas.attempt(name, "wait", "--ready", "--timeout", "5s").returncode, 0)
+
+        standby.set_read_only(True)
+        for host in range(2):
+            self.trial.release(*self.trial.must_acquire([host], "job", 2))
+            self.assertEqual(replicas.call(host, "leases")["state"], "ok")
+        self.assertEqual(self.lock(1, "kept").returncode, 75)
+        self.assertIsNone(holder.poll())
+
+    def test_a_restart_of_one_server_with_two_names_is_no_conflict(self):
+        name = self.deploy(0, self.PRIMARY, self.PROXY)
+        self.assertEqual(self.lock(0, "job").returncode, 0)
+        self.replicas.server.crash()
+        self.replicas.server.start()
+        self.trial.must_acquire([0], "job", 2)
+        self.assertNotIn("more than one writable", self.replicas.log(name))
+
+    def test_one_server_gets_no_further_connection(self):
+        counts = []
+        for variables in ({}, {"SOTTO_STORE__URL": self.kind.tcp_url(["localhost:5001"])}):
+            before = self.replicas.front.accepted
+            name = self.replicas.deploy(0, variables=variables)
+            self.assertEqual(self.lock(0, "job").returncode, 0)
+            counts.append(self.replicas.front.accepted - before)
+            self.replicas.stop(name)
+        self.assertLessEqual(counts[1], counts[0])
+
+
+class MariadbSeveralServersTest(SeveralServersTest):
+    kind = MariadbServer
 
 
 class MixedSettingsTest(unittest.TestCase):

@@ -123,6 +123,7 @@ struct SimHost {
   uint64_t boot = 0;
   uint64_t timer = 0;
   Instant paused_until, cut_off_until;
+  bool uses_old_primary = false;  // while that is writable
   std::vector<Client> clients;
 };
 
@@ -389,19 +390,22 @@ class RowWorld {
     if (is_lost || there + back > Ms(2'000)) answer(Ms(2'000), {.error = "timeout"});
     After(there, [=, this] {
       const bool is_down = now_ < std::max(database_.down_until, hosts_[host].cut_off_until);
-      const RowReply reply = is_down ? RowReply{.error = "down"} : Execute(request);
+      const RowReply reply = is_down ? RowReply{.error = "down"} : Execute(host, request);
       if (!is_lost) answer(back, reply);
     });
   }
 
-  RowReply Execute(const RowRequest& request) {
+  RowReply Execute(int host, const RowRequest& request) {
+    const bool is_split = now_ < split_until_;
+    ModelDatabase& server = is_split && hosts_[host].uses_old_primary ? old_primary_ : database_;
     database_.has_key = now_ >= database_.keyless_until;
     if (const auto* write = std::get_if<RowWrite>(&request)) {
       if (now_ < database_.full_until) return {.error = "the disk is full"};
-      return {.is_applied = database_.Write(*write, DatabaseMs())};
+      return {.is_applied = server.Write(*write, DatabaseMs())};
     }
     const RowRead& read = std::get<RowRead>(request);
-    RowReply reply{.snapshot = database_.Read(read, DatabaseMs())};
+    RowReply reply{.snapshot = server.Read(read, DatabaseMs())};
+    if (is_split && database_.ignored != "servers") reply.snapshot.conflicting_servers = {"a", "b"};
     reply.snapshot.may_have_voters = now_ < voters_stop_;
     if (read.checks_members) reply.snapshot.awaited.emplace(now_ < voters_stop_ ? 1 : 0, "voter");
     return reply;
@@ -414,7 +418,7 @@ class RowWorld {
     const int host = static_cast<int>(rng_.Below(kHosts));
     const Instant until = now_ + rng_.Between(Ms(0), Ms(rng_.Chance(1, 8) ? 70'000 : 12'000));
     backups_.push_back(database_.table);
-    const uint64_t fault = rng_.Below(24);
+    const uint64_t fault = rng_.Below(25);
     if (fault < 6) hosts_[host].paused_until = until;
     if (fault >= 6 && fault < 11) hosts_[host].cut_off_until = until;
     if (fault >= 11 && fault < 16) Restart(host);
@@ -422,9 +426,18 @@ class RowWorld {
     if (fault == 19) database_.full_until = until;
     if (fault == 17) clock_step_ms_ += rng_.Chance(1, 2) ? 2 * kDayMs : 30'000;
     if (fault == 18 && !has_rollbacks_) clock_step_ms_ -= rng_.Chance(1, 2) ? 3 * kDayMs : 30'000;
-    if (fault > 20 && MayRollBack()) RollBack(host);
+    if (fault > 20 && fault < 24 && MayRollBack()) RollBack(host);
+    if (fault == 24 && MayRollBack() && now_ >= split_until_) PromoteWithoutFencing(until);
     // A dump drops the primary key before the table, and adds it after all data.
     if (fault == 20 || (fault == 21 && MayRollBack())) database_.keyless_until = until;
+  }
+
+  // Some hosts keep using the old primary, until an operator stops it.
+  void PromoteWithoutFencing(Instant until) {
+    old_primary_ = database_;
+    ++database_.epoch;
+    split_until_ = until;
+    for (SimHost& host : hosts_) host.uses_old_primary = rng_.Chance(1, 2);
   }
 
   void RollBack(int host) {
@@ -450,7 +463,8 @@ class RowWorld {
   Rng rng_;
   Instant now_;
   std::multimap<Instant, std::function<void()>> events_;
-  ModelDatabase database_;
+  ModelDatabase database_, old_primary_;
+  Instant split_until_;  // both servers are writable until then
   std::vector<Table> backups_;
   std::map<uint64_t, Instant> in_place_at_;  // the last time, by the server row's version
   int64_t clock_step_ms_ = 0;

@@ -61,6 +61,8 @@ MUTATIONS = {
                                             "snapshot.stamp != last_.stamp",
                                             "floor += kFloorLead.millis()", ""),
     "nothing is purged": (MACHINE, "observer_.Purge()", "std::nullopt"),
+    # Rule 8
+    "no wait after a second server": (OBSERVER, "is_other_server || was_split", "is_other_server"),
     # The gate
     "the gate ignores the members": (OBSERVER, "awaited_ = *snapshot.awaited;", ""),
 }

@@ -13,7 +13,7 @@ FIRST_SEED = int(os.environ.get("SIM_SEED") or 1)
 SEEDS = int(os.environ.get("SIM_SEEDS") or (
     1 if os.environ.get("SIM_SEED") else 10_000 if os.environ.get("SOTTO_LONG") else 100))
 # The conditions of the SQL, which the model of the database can ignore.
-CONDITIONS = ["version", "epoch", "renewer", "releaser", "key"]
+CONDITIONS = ["version", "epoch", "renewer", "releaser", "key", "servers"]
 
 
 def explore(*arguments):

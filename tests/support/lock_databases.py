@@ -53,17 +53,25 @@ class Relay:
         self.mode = "pass"  # or "refuse", "stall" (delivers later), "lose replies" (to writes)
         self.drop_next = b""  # a pattern; the next request that matches never gets an answer
         self.is_client_waiting = False  # for the answer to that request
+        self.accepted = 0  # connections so far
         self._open: set[socket.socket] = set()
-        self._listener = socket.socket(socket.AF_UNIX)
-        self._listener.bind(str(directory / SOCKET))
+        listener = socket.socket(socket.AF_UNIX)
+        listener.bind(str(directory / SOCKET))
         (directory / SOCKET).chmod(0o777)
-        self._listener.listen()
-        threading.Thread(target=self._accept, daemon=True).start()
+        listener.listen()
+        self._listeners: list[socket.socket] = []
+        self.serve(listener)
 
-    def _accept(self) -> None:
+    def serve(self, listener: socket.socket) -> None:
+        """Also passes on the connections of this listening socket."""
+        self._listeners.append(listener)
+        threading.Thread(target=self._accept, args=(listener,), daemon=True).start()
+
+    def _accept(self, listener: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while True:
-                client, _ = self._listener.accept()
+                client, _ = listener.accept()
+                self.accepted += 1
                 threading.Thread(target=self._serve, args=(client,), daemon=True).start()
 
     def _serve(self, client: socket.socket) -> None:
@@ -100,8 +108,9 @@ class Relay:
 
     def close(self) -> None:
         self.disconnect("refuse")
-        self._listener.shutdown(socket.SHUT_RDWR)
-        self._listener.close()
+        for listener in self._listeners:
+            listener.shutdown(socket.SHUT_RDWR)
+            listener.close()
 
 
 class Server:
@@ -135,8 +144,16 @@ class Server:
         """A script that replaces the tables of `app`."""
         raise NotImplementedError
 
+    def set_read_only(self, is_read_only: bool) -> None:
+        raise NotImplementedError
+
     @staticmethod
     def url(directory: pathlib.Path, database: str) -> str:
+        raise NotImplementedError
+
+    @staticmethod
+    def tcp_url(servers: Sequence[str]) -> str:
+        """Each server is HOST:PORT on loopback."""
         raise NotImplementedError
 
     def start(self) -> None:
@@ -178,9 +195,17 @@ class PostgresServer(Server):
     def dump(self) -> str:
         return _run([*self._client("pg_dump"), "--clean", "--if-exists", "app"])
 
+    def set_read_only(self, is_read_only: bool) -> None:
+        self.sql(f"ALTER SYSTEM SET default_transaction_read_only = {is_read_only}; "
+                 "SELECT pg_reload_conf()")
+
     @staticmethod
     def url(directory: pathlib.Path, database: str) -> str:
         return f"postgres://sotto@/{database}?host={directory}"
+
+    @staticmethod
+    def tcp_url(servers: Sequence[str]) -> str:
+        return f"postgres://sotto@{','.join(servers)}/app?sslmode=disable"
 
 
 class MariadbServer(Server):
@@ -212,9 +237,16 @@ class MariadbServer(Server):
     def dump(self) -> str:
         return _run([*self._client("mariadb-dump"), "--single-transaction", "app"])
 
+    def set_read_only(self, is_read_only: bool) -> None:
+        self.sql(f"SET GLOBAL read_only = {is_read_only}")
+
     @staticmethod
     def url(directory: pathlib.Path, database: str) -> str:
         return f"mysql://sotto@/{database}?socket={directory}/{SOCKET}"
+
+    @staticmethod
+    def tcp_url(servers: Sequence[str]) -> str:
+        return f"mysql://sotto@{','.join(servers)}/app?ssl-mode=DISABLED"
 
 
 class Replicas(Cluster):
@@ -265,7 +297,7 @@ class Replicas(Cluster):
         self.front.disconnect()
 
     def deploy(self, host: int, *, granted_by: str = "database", programs: Programs | None = None,
-               keep_state: bool = False) -> str:
+               keep_state: bool = False, variables: dict[str, str] | None = None) -> str:
         """Stops the host's replica if it runs, and starts another. Returns its name."""
         name = self.current.get(host, "")
         if name and self.exit_code(name) is None:
@@ -280,7 +312,7 @@ class Replicas(Cluster):
             "SOTTO_SYNC__TLS__CA": f"{self.folder}/ca/ca.crt",
             "SOTTO_SYNC__TLS__CA_KEY": f"{self.folder}/ca/ca.key", "SOTTO_STORE__CREATE": "true",
             "SOTTO_STORE__URL": self.kind.url(self.relays[host].directory, self.database),
-            **({SETTING: granted_by} if granted_by else {})}))
+            **({SETTING: granted_by} if granted_by else {}), **(variables or {})}))
         self.start(name)
         self.current[host] = name
         return name

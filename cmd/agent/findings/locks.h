@@ -58,6 +58,10 @@ inline constexpr auto kNewVotersWait =
     Case<1>(kLockFamily,
             "the new voters grant no lock for another $0 s, until all earlier leases have expired")
         .WithCode(codes::kLockHeld);
+inline constexpr auto kDatabaseLocksWait =
+    Case<1>(kLockFamily, "the database grants no lock yet: $0")
+        .WithCode(codes::kLockHeld)
+        .At(kNote);
 inline constexpr auto kLockLimit =
     Case<6>(
         kLockFamily,

@@ -15,6 +15,7 @@
 #include "gossip/node.h"
 #include "gossip/protocol/lease/row_machine.h"
 #include "store/tables/lease_rows.h"
+#include "store/tables/server_watch.h"
 
 namespace sotto {
 namespace {
@@ -62,13 +63,17 @@ std::vector<std::string> AwaitedByLockGate(const NodeView& view, const Roster& r
 class DatabaseLeases final : public LeaseEngine {
  public:
   DatabaseLeases(const LeaseDriver::Host& host, const lease::StoredState& state,
-                 const Roster* roster, std::shared_ptr<LeaseRows> rows)
+                 const Roster* roster, std::shared_ptr<LeaseRows> rows,
+                 std::shared_ptr<ServerWatch> servers)
       : host_(host),
         roster_(roster),
         rows_(std::move(rows)),
+        servers_(std::move(servers)),
         machine_(host.name, HighestVoterToken(state), host.seed),
         voter_state_(state),
-        had_list_(state.list.exists()) {}
+        had_list_(state.list.exists()) {
+    servers_->set_on_answer(host_.wake);
+  }
 
   void Begin(Instant now, std::optional<GroupRule> own_rule, bool is_evicted) override {
     machine_.At(now).set_own_rule(std::move(own_rule));
@@ -95,10 +100,12 @@ class DatabaseLeases final : public LeaseEngine {
     machine_.At(host_.now());
     if (reply) {
       reply->snapshot.may_have_voters |= had_list_;
+      AddOtherServers(reply->snapshot);
       machine_.OnReply(*std::move(reply));
       EraseVoterList();
       without_setting_ = LiveMembersWithoutSetting(*host_.view());
     }
+    if (!servers_->IsPending()) machine_.OnServersAnswered();
     lease::RowMachine::Output output = machine_.Run();
     if (output.request) Start(*output.request);
     for (lease::Result& result : output.results) {
@@ -113,16 +120,27 @@ class DatabaseLeases final : public LeaseEngine {
   Health health() override {
     Health out{.is_database = true, .problem = machine_.Problem(), .held = machine_.HeldLeases()};
     if (out.problem.empty()) out.without_setting = without_setting_;
+    out.is_planned_wait = machine_.IsPlannedWait();
     out.is_releasing = machine_.is_releasing();
     return out;
   }
 
   void Stop() override {
+    servers_->Stop();
     thread_.Join();
     rows_->Disconnect();
   }
 
  private:
+  // The reply to a write or to a failed read has no epoch.
+  void AddOtherServers(lease::RowSnapshot& snapshot) {
+    if (snapshot.epoch.empty()) return;
+    servers_->SetEpoch(snapshot.epoch);
+    // In this order, an answer that arrives between the two calls is not missed.
+    snapshot.awaits_servers = servers_->IsPending();
+    snapshot.conflicting_servers = servers_->ListConflicting();
+  }
+
   // If this node later runs without the setting, it demands a reset and does not vote.
   void EraseVoterList() {
     const lease::RowObserver& observer = machine_.observer();
@@ -139,8 +157,10 @@ class DatabaseLeases final : public LeaseEngine {
   void Start(const lease::RowRequest& request) {
     if (is_evicted_) {
       rows_->Disconnect();  // no statement is running
+      servers_->Disconnect();
       return Deliver({.error = "this node was evicted"});
     }
+    if (std::holds_alternative<lease::RowRead>(request)) servers_->Refresh();
     const bool is_posted = thread_.Post([this, request] {
       lease::RowReply reply;
       const absl::Status status = Execute(request, reply);
@@ -181,6 +201,7 @@ class DatabaseLeases final : public LeaseEngine {
   const LeaseDriver::Host host_;
   const Roster* const roster_;
   const std::shared_ptr<LeaseRows> rows_;
+  const std::shared_ptr<ServerWatch> servers_;
   lease::RowMachine machine_;
   std::optional<lease::StoredState> voter_state_;  // until it is erased
   bool had_list_;  // until this node has seen the database grant locks
@@ -197,8 +218,9 @@ class DatabaseLeases final : public LeaseEngine {
 std::unique_ptr<LeaseEngine> MakeDatabaseEngine(const LeaseDriver::Host& host,
                                                 const lease::StoredState& state,
                                                 const Roster* roster,
-                                                std::shared_ptr<LeaseRows> rows) {
-  return std::make_unique<DatabaseLeases>(host, state, roster, std::move(rows));
+                                                std::shared_ptr<LeaseRows> rows,
+                                                std::shared_ptr<ServerWatch> servers) {
+  return std::make_unique<DatabaseLeases>(host, state, roster, std::move(rows), std::move(servers));
 }
 
 }  // namespace sotto

@@ -14,12 +14,14 @@ namespace sotto {
 
 class LeaseRows;
 class Roster;
+class ServerWatch;
 
 // The engine ignores the result of `host.store`.
 std::unique_ptr<LeaseEngine> MakeDatabaseEngine(const LeaseDriver::Host& host,
                                                 const lease::StoredState& state,
                                                 const Roster* roster,
-                                                std::shared_ptr<LeaseRows> rows);
+                                                std::shared_ptr<LeaseRows> rows,
+                                                std::shared_ptr<ServerWatch> servers);
 
 }  // namespace sotto
 

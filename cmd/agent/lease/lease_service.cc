@@ -43,6 +43,7 @@ std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::strin
 }
 
 std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health) {
+  if (health.is_planned_wait) return {findings::kDatabaseLocksWait.Note(health.problem)};
   if (!health.problem.empty()) return {findings::kLockDatabaseFails.Note(health.problem)};
   if (const std::vector<std::string>& names = health.without_setting; !names.empty()) {
     return {findings::kLockSettingMissing.NoteAbout(names, NameList(names))};
@@ -129,7 +130,7 @@ LeaseService::~LeaseService() { Stop(); }
 void LeaseService::MakeDriver(LeaseDriver::Host host, lease::StoredState state) {
   if (options_.rows != nullptr) {
     host.store = std::bind_front(&LeaseService::PostWrite, this);
-    auto engine = MakeDatabaseEngine(host, state, options_.roster, options_.rows);
+    auto engine = MakeDatabaseEngine(host, state, options_.roster, options_.rows, options_.servers);
     driver_ = std::make_shared<LeaseDriver>(host, std::move(state.handle_key), std::move(engine));
     return;
   }

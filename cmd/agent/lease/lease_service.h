@@ -32,6 +32,7 @@ class Database;
 class LeaseRows;
 class Node;
 class Roster;
+class ServerWatch;
 class VoterChangeGuard;
 
 // Whether the file `leases` makes the host `name` a voter. False if it cannot be read.
@@ -51,8 +52,9 @@ class LeaseService {
     std::function<std::map<std::string, int64_t>()> ephemeral_delays;  // see AgentEnv
     std::function<void(const std::string& action)> report_change;      // must not block
     std::string cluster{};
-    std::shared_ptr<Database> database{};  // null unless it is on a server
-    std::shared_ptr<LeaseRows> rows{};     // set: the database grants the locks
+    std::shared_ptr<Database> database{};    // null unless it is on a server
+    std::shared_ptr<LeaseRows> rows{};       // set: the database grants the locks
+    std::shared_ptr<ServerWatch> servers{};  // set with `rows`
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.

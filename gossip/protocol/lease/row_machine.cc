@@ -245,6 +245,12 @@ void RowMachine::OnReply(RowReply reply) {
   }
 }
 
+void RowMachine::OnServersAnswered() {
+  for (auto& [id, session] : sessions_) {
+    if (std::exchange(session.awaits_servers, false)) session.due = std::min(session.due, now_);
+  }
+}
+
 void RowMachine::OnFailure(const OpenRequest& failed) {
   // A lock's row that cannot be freed or deleted must not keep the server row from its refresh.
   std::erase_if(upkeep_, [](const RowWrite& one) { return one.row.type == Row::Type::kLock; });
@@ -267,6 +273,7 @@ void RowMachine::OnFailure(const OpenRequest& failed) {
 }
 
 void RowMachine::OnWaiterRead(Session& session, Instant asked) {
+  session.awaits_servers = false;
   if (!observer_.may_grant()) {
     return Refuse(session, {.outcome = Outcome::kNoMajority, .problem = Problem()}, next_poll_);
   }
@@ -293,6 +300,13 @@ void RowMachine::OnWaiterRead(Session& session, Instant asked) {
                   next_poll_);
   }
   if (session.misses >= kRowMissesMax) return RefuseAfterMisses(session, row);
+  // The answers take a moment, so even a caller that does not wait gets no refusal.
+  if (observer_.last().awaits_servers) {
+    session.awaits_servers = true;
+    session.refusal.reset();
+    session.due = next_poll_;
+    return;
+  }
   grant.holder = rng_.Next() | 1;
   grant.token = observer_.NextToken(grant.name);
   grant.acquired_ms = observer_.last().now_ms;
@@ -388,11 +402,20 @@ void RowMachine::OnWritten(Session& session, const Row& row, Instant sent) {
   Report(session, {.grant = grant}, !session.auto_renews);
 }
 
-std::string RowMachine::Outage() const {
+std::string RowMachine::DatabaseError() const {
   if (is_failing_) return error_;
   const bool has_write_error =
       failed_writes_ == 2 && now_ - write_failed_at_ < kRowScanInterval * 2;
-  return has_write_error ? write_error_ : observer_.DescribeGate(now_);
+  return has_write_error ? write_error_ : "";
+}
+
+std::string RowMachine::Outage() const {
+  const std::string error = DatabaseError();
+  return error.empty() ? observer_.DescribeGate(now_) : error;
+}
+
+bool RowMachine::IsPlannedWait() const {
+  return DatabaseError().empty() && observer_.IsGateOpening(now_);
 }
 
 std::string RowMachine::Problem() const {

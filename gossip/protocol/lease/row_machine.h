@@ -52,10 +52,14 @@ class RowMachine {
   void set_own_rule(std::optional<GroupRule> rule) { own_rule_ = std::move(rule); }
   // The time must have been read after the reply arrived.
   void OnReply(RowReply reply);
+  // The answers that a snapshot's `awaits_servers` referred to have arrived.
+  void OnServersAnswered();
   Output Run();
 
   // Why this host cannot get a lock. Empty if it can.
   std::string Problem() const;
+  // Whether that problem is only the gate's timed wait, which ends by itself.
+  bool IsPlannedWait() const;
   // As the last reads showed them. Empty while the database fails.
   std::vector<HeldLease> HeldLeases() const;
   bool is_releasing() const;
@@ -79,6 +83,7 @@ class RowMachine {
     std::optional<Result> refusal{};  // why the last attempt failed; unset with `auto_renews`
     int misses = 0;                   // consecutive writes whose condition did not hold
     uint64_t missed_version = 0;      // kAcquire: the version that the last such write expected
+    bool awaits_servers = false;      // kAcquire: only the other servers' answers are missing
     bool is_done = false;             // it has reported its last result, and OnTime removes it
   };
   struct OpenRequest {
@@ -94,6 +99,7 @@ class RowMachine {
   void Report(Session& session, Result result, bool is_last);
   void Refuse(Session& session, Result result, Instant retry);
   bool LoseIfLate(Session& session);
+  std::string DatabaseError() const;
   std::string Outage() const;
 
   void OnTime();

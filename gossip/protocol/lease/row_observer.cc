@@ -13,7 +13,7 @@ constexpr Duration kServerRowAbandoned = Duration::Minutes(5);
 constexpr Duration kObservationGapMax = Duration::Seconds(15);  // between two reads
 constexpr Duration kFirstContactWindow = Duration::Seconds(10);
 constexpr Duration kSeenRowLifetime = Duration::Minutes(10);
-constexpr size_t kAwaitedNamesShown = 8;
+constexpr size_t kRowNamesShown = 8;
 constexpr Duration kShortestWaitWatched = Duration::Seconds(10);  // the default TTL
 constexpr Duration kWaitOverrunMax = Duration::Minutes(2);
 constexpr Duration kFloorLead = Duration::Minutes(10);
@@ -32,6 +32,15 @@ static_assert(kFloorLead < kFreeRowLifetime, "the floor must stay behind the dat
 bool IsServerRowWithin(Duration age, const RowSnapshot& snapshot) {
   const int64_t age_ms = snapshot.now_ms - snapshot.server.acquired_ms;
   return age_ms < age.millis() && -age_ms < age.millis();
+}
+
+std::string ShortNameList(const std::vector<std::string>& names) {
+  std::string text;
+  for (size_t i = 0; i < std::min(names.size(), kRowNamesShown); ++i) {
+    text += (i == 0 ? "" : ", ") + names[i];
+  }
+  if (names.size() <= kRowNamesShown) return text;
+  return text + " and " + std::to_string(names.size() - kRowNamesShown) + " more";
 }
 
 }  // namespace
@@ -54,7 +63,9 @@ void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
   // During a long gap between two reads, the row may have been settled and restored again.
   const bool may_have_changed = was_settled || may_be_restored ||
                                 snapshot.now_ms - last_.now_ms > kObservationGapMax.millis();
-  if (is_other_server || (!is_settled_ && may_have_changed)) {
+  // Holders on a second writable server renew until it stops, and this one lacks their writes.
+  const bool was_split = has_second_server() || !snapshot.conflicting_servers.empty();
+  if (is_other_server || was_split || (!is_settled_ && may_have_changed)) {
     doubt_since_ = now;
   }
   if (is_open_) {
@@ -64,6 +75,7 @@ void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
     // The wait starts again unless this check and a recent previous one found no awaited member.
     const bool was_clear =
         gate_checked_ && awaited_.empty() && now - *gate_checked_ < kObservationGapMax;
+    if (!gate_checked_ || !awaited_.empty() || has_second_server()) gate_clear_since_ = now;
     awaited_ = *snapshot.awaited;
     gate_checked_ = now;
     if (awaited_.empty()) newcomer_until_ = Instant();
@@ -94,7 +106,8 @@ void RowObserver::OnRead(const RowRead& read, RowSnapshot snapshot, Instant now)
 
 void RowObserver::TrackWait(Instant now) {
   if (doubt_since_ == now && !wait_) wait_ = Wait{now, kShortestWaitWatched};
-  if (wait_ && (!is_open_ || now >= *doubt_since_ + wait_->ttl)) wait_.reset();
+  if (wait_ && (!is_open_ || has_second_server() || now >= *doubt_since_ + wait_->ttl))
+    wait_.reset();
 }
 
 void RowObserver::OnWaiter(Duration ttl) {
@@ -118,6 +131,12 @@ std::string RowObserver::DescribeOverrun() const {
 }
 
 std::string RowObserver::DescribeGate(Instant now) const {
+  if (has_second_server()) {
+    return "store.url leads to more than one writable server, so two nodes could get the same "
+           "lock. Holders keep their locks. Stop the former primary, or make it read-only. These "
+           "accept writes: " +
+           ShortNameList(last_.conflicting_servers);
+  }
   if (last_.lacks_key) {
     return "the table ClusterKeyHistory lacks its primary key, so two nodes could get the same "
            "lock. If a dump is being loaded, wait until it is complete. Otherwise, run "
@@ -131,14 +150,14 @@ std::string RowObserver::DescribeGate(Instant now) const {
            " s more, until all earlier leases have expired" +
            (gate_checked_ ? ". No action is needed" : "");
   }
-  std::string text =
-      "this node is waiting for these members to leave, or to run on this database with "
-      "locks.granted_by = \"database\": ";
-  for (size_t i = 0; i < std::min(awaited_.size(), kAwaitedNamesShown); ++i) {
-    text += (i == 0 ? "" : ", ") + awaited_[i];
-  }
-  if (awaited_.size() <= kAwaitedNamesShown) return text;
-  return text + " and " + std::to_string(awaited_.size() - kAwaitedNamesShown) + " more";
+  return "this node is waiting for these members to leave, or to run on this database with "
+         "locks.granted_by = \"database\": " +
+         ShortNameList(awaited_);
+}
+
+bool RowObserver::IsGateOpening(Instant now) const {
+  return gate_checked_ && awaited_.empty() && !last_.lacks_key && !has_second_server() &&
+         now < gate_clear_since_ + kTtlMax + kWaitOverrunMax;
 }
 
 Row RowObserver::RowOf(const std::string& name) const {
@@ -222,9 +241,11 @@ uint64_t RowObserver::NextFloor() const {
 std::optional<RowWrite> RowObserver::Upkeep(Instant asked) const {
   const bool may_settle = (is_open_ || (last_.awaited && awaited_.empty())) && doubt_since_ &&
                           asked >= *doubt_since_ + kTtlMax;
-  if (is_settled_ ? !IsServerRowWithin(kServerRowRefresh, last_) : may_settle) {
+  const bool is_due = has_second_server() || !IsServerRowWithin(kServerRowRefresh, last_);
+  if (is_settled_ ? is_due : may_settle) {
     // A new row names no epoch, because a restore may have removed one that this node never saw.
-    const std::string epoch = is_open_ ? last_.epoch : "new";
+    // Beside a second server, such a row makes nodes wait that start after that server has stopped.
+    const std::string epoch = is_open_ && !has_second_server() ? last_.epoch : "new";
     return Replace(last_.server,
                    {.type = Row::Type::kServer, .name = epoch, .acquired_ms = last_.now_ms});
   }

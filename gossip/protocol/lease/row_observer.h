@@ -34,9 +34,11 @@ class RowObserver {
   // The server row exists, but voters may have taken over since it was written.
   bool is_abandoned() const { return !is_open_ && last_.server.version != 0; }
   // Whether this node may insert a row or take a lock.
-  bool may_grant() const { return is_open_ && !last_.lacks_key; }
+  bool may_grant() const { return is_open_ && !last_.lacks_key && !has_second_server(); }
   // Why the database grants no lock. Empty if it does, or before the first read.
   std::string DescribeGate(Instant now) const;
+  // Whether only the gate's timed wait is left, and it has not overrun by two minutes.
+  bool IsGateOpening(Instant now) const;
   // Why the wait after a restart or a restore does not end. Empty until it overruns by two minutes.
   std::string DescribeOverrun() const;
   const RowSnapshot& last() const { return last_; }
@@ -73,6 +75,7 @@ class RowObserver {
     Duration ttl;  // the longest one that a caller has asked for
   };
 
+  bool has_second_server() const { return !last_.conflicting_servers.empty(); }
   void JudgeServerRow(const RowSnapshot& snapshot, Instant now);
   void TrackWait(Instant now);
   bool IsDueForDeletion(const Row& row) const;
@@ -92,6 +95,7 @@ class RowObserver {
   std::optional<Wait> wait_;
   std::vector<std::string> awaited_;
   std::optional<Instant> gate_checked_;
+  Instant gate_clear_since_;  // from then on, the checks have found no awaited member
 };
 
 }  // namespace sotto::lease

@@ -76,6 +76,9 @@ struct RowSnapshot {
   bool may_have_voters = false;  // this node has a voter list, or a live member lacks the setting
   bool has_peers = false;        // this node sees another live member
   bool lacks_key = false;        // the table has no primary key, so it could get a row twice
+  // The URL's writable servers, if one of them is not this server. Otherwise empty.
+  std::vector<std::string> conflicting_servers{};
+  bool awaits_servers = false;  // the other servers' answers are still due
 };
 
 struct RowReply {
