@@ -465,6 +465,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
       StaleProber::Options{config.node.state_dir, never_stale, config.gossip.protocol.show_dead,
                            [this] { return eviction_guard->is_evicted(); }});
   runner.Add(stale.get(), StaleProber::kPause);
+  roster().SetDeathListener([this] { runner.Wake(stale.get()); });
   // A cluster without a record has never had an issuer. Only a revocation list can reject a node
   // there, and a new certificate is the remedy.
   tls_watch = std::make_unique<TlsWatch>(env, tls.get(), [this] {

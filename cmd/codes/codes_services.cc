@@ -61,8 +61,9 @@ constexpr CodeInfo kServicePages[] = {
      "`sotto services pass` and `fail` apply only to an instance with a TTL check.",
      "Give the instance a TTL check, or stop serving it with `sotto services drain ID`."},
     {"SERVICE_STALE", "This node serves instances of members that it cannot reach.",
-     "Their ports accept connections, but their health is unknown. This node reaches half of the "
-     "members or fewer, or no live member has a passing instance of that service or tag.",
+     "Their ports accept connections, and they pass any check that this node can repeat. This "
+     "node reaches half of the members or fewer, or no live member has a passing instance of that "
+     "service or tag.",
      "Repair the network, or start the node on those members. If a member is gone for good, run "
      "`sotto forget NAME`. To turn this off for a service, list it in catalog.never_stale."},
     {"SERVICE_STARTING", "A new or undrained instance has not passed its health check yet.",

@@ -26,6 +26,7 @@
 #include "gossip/node.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_reporter.h"
+#include "gossip/node/reached_addresses.h"
 #include "gossip/protocol/options.h"
 #include "gossip/protocol/protocol.h"
 #include "gossip/protocol/protocol_values.h"
@@ -58,6 +59,8 @@ class NodeContext {
   Protocol& protocol() { return protocol_; }
   StatementCache& cache() { return cache_; }
   NodeReporter& reporter() { return reporter_; }
+  ReachedAddresses& reached() { return reached_; }
+  const ReachedAddresses& reached() const { return reached_; }
   NodeStats& stats() { return reporter_.stats(); }
   const std::shared_ptr<CallbackRunner>& runner() const { return runner_; }
   // The same as runner() unless NodeOptions::post_disk_work is set.
@@ -126,6 +129,7 @@ class NodeContext {
   NodeReporter reporter_;
   StatementCache cache_;
   Protocol protocol_;
+  ReachedAddresses reached_;
   std::weak_ptr<void> owner_;
   std::function<void()> action_loop_;
   uint64_t statements_released_ = 0;

@@ -166,7 +166,12 @@ void NodeCore::Housekeep() {
     parts_->datagrams.Expire(now);
     parts_->trust.ForgetFinishedStreams();
   }
-  if (housekeeping_rounds_ % kRoundsPerWallClock == 0) parts_->rtt.ForgetUnknownMembers();
+  if (housekeeping_rounds_ % kRoundsPerWallClock == 0) {
+    parts_->rtt.ForgetUnknownMembers();
+    context_.reached().Expire(now, [this](const std::string& name) {
+      return context_.protocol().Find(name).has_value();
+    });
+  }
   parts_->trust.StoreRecord();
   if (++housekeeping_rounds_ % kRoundsPerWallClock == 0) {
     parts_->signer.CacheCertificate();

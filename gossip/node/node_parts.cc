@@ -166,6 +166,9 @@ void NodeParts::DescribeNode(NodeView* view) const {
   view->certificate_subject =
       ToUri(CertificateIdentity{context.cluster(), CertificateRole::kNode, context.name()});
   view->clock_skew_s = datagrams.ClockSkewS(view->members);
+  for (MemberInfo& member : view->members) {
+    member.reached_at = context.reached().AddressOf(member.name);
+  }
   view->contacts = joiner.contacts();
   view->record_status = trust.record_status();
   view->unreachable_for_topics = bus.driver().UnreachableMembers();

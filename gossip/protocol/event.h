@@ -79,6 +79,9 @@ struct MemberInfo {
   // raise it. Until the member is measured, it is that of the farthest member, or zero.
   // It is zero unless the member is alive or suspect.
   Duration round_trip;
+  // The IP address at which this node has last reached the member, with port 0. It is set only in
+  // a NodeView.
+  std::optional<Endpoint> reached_at;
 };
 
 // A hint, not an election: the lowest name that is alive or suspect; empty if there is none. Nodes

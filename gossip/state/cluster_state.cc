@@ -9,7 +9,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/state/fallbacks.h"
+#include "gossip/state/lookup_rule.h"
 #include "gossip/state/placement.h"
 #include "gossip/state/state_update.h"
 
@@ -104,11 +104,14 @@ StateDocument WithoutForbiddenEntries(StateDocument document) {
 }
 
 ServiceInstance WithProbeResult(ServiceInstance instance, const StaleSet& stale) {
-  if (instance.served || instance.member_state > MemberState::kDead ||
+  const bool is_confirmed = instance.served && instance.member_state == MemberState::kAlive;
+  if (is_confirmed || instance.member_state > MemberState::kDead ||
       instance.service.status != ServiceStatus::kPassing) {
     return instance;
   }
   const std::tuple key(instance.member, instance.service.name, instance.endpoint);
+  instance.unchecked = stale.unchecked.contains(key);
+  if (instance.served) return instance;
   instance.served = instance.stale = stale.accepting.contains(key);
   instance.fallback = !instance.served && stale.fallbacks.contains(key);
   return instance;
@@ -182,7 +185,7 @@ absl::StatusOr<std::vector<ServiceInstance>> ClusterState::InstancesWithTag(
     const auto last = std::find_if(first, instances.end(), [first](const ServiceInstance& one) {
       return one.service.name != first->service.name;
     });
-    ServeFallbacks(first, last, [](ServiceInstance& one) { one.stale = true; });
+    ApplyLookupRule(first, last);
     first = last;
   }
   std::erase_if(instances, [this, filter](const ServiceInstance& one) {
@@ -224,13 +227,19 @@ ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
     const bool existed = held != members_.end() && (*held)->document.member == name;
     const Member& before = existed ? **held++ : none;
     Member after{WithoutForbiddenEntries(document), {}};
+    if (document.member_state == MemberState::kSuspect) after.of_suspect = document;
+    if (after.of_suspect && stale_->known_dead.contains(name)) {
+      after.document.member_state = MemberState::kDead;
+      after.document.visible = false;
+    }
     if (HaveSameInstances(before.document, after.document)) {
       after.instances = before.instances;
     } else if (document.entries) {
       after.instances = InstancesIn(after.document);
     }
-    services_changed |= after.instances != before.instances ||
-                        (!after.instances.empty() && document.visible != before.document.visible);
+    services_changed |=
+        after.instances != before.instances ||
+        (!after.instances.empty() && after.document.visible != before.document.visible);
     // A document replaces the restored instances of its member, even if it has none itself.
     services_changed |= !stale_->restored.empty() && existed != (document.entries != nullptr);
     if (document.entries) next->members_.push_back(std::make_shared<Member>(std::move(after)));
@@ -248,7 +257,12 @@ ClusterStateRef ClusterState::WithStale(StaleSet stale) const {
   next->stale_ = std::make_shared<const StaleSet>(std::move(stale));
   ++next->revision_;
   ++next->services_revision_;
-  return next;
+  if (next->stale_->known_dead == stale_->known_dead) return next;
+  Changes suspects;
+  for (const auto& member : members_) {
+    if (member->of_suspect) suspects.emplace(member->document.member, *member->of_suspect);
+  }
+  return next->With(suspects, ready_);
 }
 
 }  // namespace sotto

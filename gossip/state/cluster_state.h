@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -31,9 +32,13 @@ struct ServiceInstance {
   MemberState member_state = MemberState::kAlive;
   Endpoint endpoint;    // the address and port of `service`
   bool served = false;  // it is passing, and its member is alive or suspect; or it is stale
-  bool stale = false;   // gossip has lost its member, but its port accepts connections
+  bool stale = false;   // gossip has lost its member, but this node's probes succeed
   // It is not served here, but a lookup by tag serves it as stale if that finds nothing else.
   bool fallback = false;
+  // Gossip has lost or suspects its member. Its port accepts connections, but this node cannot
+  // repeat its check. A lookup serves such instances if they outnumber the passing ones on alive
+  // members.
+  bool unchecked = false;
 
   friend bool operator==(const ServiceInstance&, const ServiceInstance&) = default;
 };
@@ -52,7 +57,8 @@ struct Placement {
 
 // What an Agent adds to gossip about the instances of lost members. Not a stable interface.
 struct StaleSet {
-  // The instances that every lookup serves. Each entry has a member, a service and an endpoint.
+  // The instances that every lookup serves, except those in `unchecked`. Each entry has a member,
+  // a service and an endpoint.
   std::set<std::tuple<std::string, std::string, Endpoint>> accepting{};
   // The instances that the node knows only from before its start.
   std::vector<ServiceInstance> restored{};
@@ -64,6 +70,11 @@ struct StaleSet {
   bool is_served_early = false;
   // The instances that a lookup serves only if it finds no other.
   std::set<std::tuple<std::string, std::string, Endpoint>> fallbacks{};
+  // The entries of `accepting` whose check this node cannot repeat.
+  std::set<std::tuple<std::string, std::string, Endpoint>> unchecked{};
+  // The members whose death the node knows from before its start, or from other members. They
+  // count as dead while gossip reports them as suspect, because that suspicion is older.
+  std::set<std::string> known_dead{};
 
   friend bool operator==(const StaleSet&, const StaleSet&) = default;
 };
@@ -91,8 +102,8 @@ class ClusterState {
   // another member's loopback or link-local address, unless that member advertises the same kind.
   absl::StatusOr<std::vector<ServiceInstance>> Instances(
       std::string_view service, InstanceFilter filter = InstanceFilter::kServed) const;
-  // The same for the instances with `tag`, unless it is empty. If no live member serves one, the
-  // result can have stale instances that a lookup without the tag omits.
+  // The same for the instances with `tag`, unless it is empty. Each lookup decides about
+  // stale instances for itself, so filtering the result of Instances can give another list.
   absl::StatusOr<std::vector<ServiceInstance>> InstancesWithTag(
       std::string_view service, std::string_view tag,
       InstanceFilter filter = InstanceFilter::kServed) const;
@@ -115,6 +126,7 @@ class ClusterState {
   struct Member {
     StateDocument document;
     std::vector<ServiceInstance> instances;
+    std::optional<StateDocument> of_suspect{};  // as gossip reported it, if the member is suspect
   };
 
   const StateDocument* FindDocument(std::string_view member) const;

@@ -8,6 +8,8 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/escape.h"
@@ -22,6 +24,7 @@ constexpr size_t kServiceNameBytesMax = 62;  // an SRV name adds an underscore
 constexpr size_t kServiceIdBytesMax = 64;
 constexpr size_t kLabelKeyBytesMax = 63;
 constexpr size_t kLabelValueBytesMax = 128;
+constexpr size_t kHttpPathBytesMax = 1024;
 constexpr size_t kHealthBytes = 20;  // the longest status and the longest reason fit
 constexpr std::string_view kLabelField = "label.";
 // For the keys that IsOriginalLabelKey rejects. Stored and signed records have both fields.
@@ -81,6 +84,39 @@ bool ParseRecordNumber(std::string_view text, Number* number) {
   return error == std::errc() && stop == end;
 }
 
+absl::Status ValidateSharedCheck(const SharedCheck& check) {
+  if (check.kind > SharedCheck::Kind::kUnknown) {
+    return InvalidService("check.kind is not a value of its enum");
+  }
+  if (check.kind != SharedCheck::Kind::kHttp) return absl::OkStatus();
+  SOTTO_RETURN_IF_ERROR(CheckHttpPath(check.path));
+  if (check.path.find('?') != std::string::npos) {
+    return InvalidService("a check that other members repeat cannot have a query string");
+  }
+  const auto is_final = [](uint16_t status) { return status >= 200 && status <= 599; };
+  if (std::ranges::all_of(check.statuses, is_final)) return absl::OkStatus();
+  return InvalidService("the statuses of a check must be from 200 to 599");
+}
+
+// "tcp PORT", or "http PORT TIMEOUT_MS PATH" and the statuses.
+std::optional<SharedCheck> ParseSharedCheck(std::string_view text) {
+  const std::vector<std::string> words = absl::StrSplit(std::string(text), ' ');
+  SharedCheck check{.kind = SharedCheck::Kind::kConnect};
+  if (words.size() < 2 || !ParseRecordNumber(words[1], &check.port)) return std::nullopt;
+  if (words[0] == "tcp" && words.size() == 2) return check;
+  if (words[0] != "http" || words.size() < 4 || !ParseRecordNumber(words[2], &check.timeout_ms)) {
+    return std::nullopt;
+  }
+  check.kind = SharedCheck::Kind::kHttp;
+  check.path = words[3];
+  for (const std::string& word : std::span(words).subspan(4)) {
+    uint16_t status = 0;
+    if (!ParseRecordNumber(word, &status)) return std::nullopt;
+    check.statuses.insert(status);
+  }
+  return check;
+}
+
 bool DecodeRecordField(std::string_view field, std::string_view value, Service* service) {
   if (field == "port") return ParseRecordNumber(value, &service->port);
   if (field == "weight") return ParseRecordNumber(value, &service->weight);
@@ -94,6 +130,7 @@ bool DecodeRecordField(std::string_view field, std::string_view value, Service* 
   }
   if (field == "name") service->name = value;
   if (field == "address") service->address = value;
+  if (field == "check") service->check = DecodeSharedCheck(value);
   if (field == "status") {
     service->status = ParseServiceStatus(value).value_or(ServiceStatus::kFailing);
   }
@@ -167,6 +204,20 @@ absl::Status ValidateServiceLabel(std::string_view key, std::string_view value) 
   return absl::OkStatus();
 }
 
+absl::Status CheckHttpPath(std::string_view path) {
+  if (!path.starts_with('/')) {
+    return InvalidService(
+        "check.http must be a path such as \"/healthz\", not a URL; the check connects to the "
+        "service's own address and port. For HTTPS, also set check.tls");
+  }
+  const auto is_visible = [](char c) { return c > ' ' && c <= '~'; };
+  if (path.size() <= kHttpPathBytesMax && std::ranges::all_of(path, is_visible)) {
+    return absl::OkStatus();
+  }
+  return InvalidService("check.http must have at most ", kHttpPathBytesMax,
+                        " ASCII characters and no spaces; percent-encode the others");
+}
+
 absl::Status ValidateService(const Service& service) {
   SOTTO_RETURN_IF_ERROR(ValidateServiceName(service.name));
   if (!service.id.empty()) SOTTO_RETURN_IF_ERROR(ValidateServiceId(service.id));
@@ -187,7 +238,29 @@ absl::Status ValidateService(const Service& service) {
   for (const auto& [key, value] : service.labels) {
     SOTTO_RETURN_IF_ERROR(ValidateServiceLabel(key, value));
   }
+  SOTTO_RETURN_IF_ERROR(ValidateSharedCheck(service.check));
   return ValidateServiceTags(service.tags);
+}
+
+std::string EncodeSharedCheck(const SharedCheck& check) {
+  switch (check.kind) {
+    case SharedCheck::Kind::kPrivate:
+      return "private";
+    case SharedCheck::Kind::kConnect:
+      return absl::StrCat("tcp ", check.port);
+    case SharedCheck::Kind::kHttp:
+      return absl::StrCat("http ", check.port, " ", check.timeout_ms, " ", check.path,
+                          check.statuses.empty() ? "" : " ", absl::StrJoin(check.statuses, " "));
+    case SharedCheck::Kind::kUnknown:
+      break;
+  }
+  return "";
+}
+
+SharedCheck DecodeSharedCheck(std::string_view text) {
+  if (text.empty()) return {.kind = SharedCheck::Kind::kUnknown};
+  const std::optional<SharedCheck> check = ParseSharedCheck(text);
+  return check && ValidateSharedCheck(*check).ok() ? *check : SharedCheck();
 }
 
 std::string ServiceKey(std::string_view id) { return std::string(kServiceKeyPrefix).append(id); }
@@ -204,12 +277,15 @@ std::string EncodeServiceRecord(const Service& service) {
     absl::StrAppend(&record, field, key, "=", value, "\n");
   }
   for (const std::string& tag : service.tags) absl::StrAppend(&record, "tag=", tag, "\n");
+  const std::string check = EncodeSharedCheck(service.check);
+  if (!check.empty()) absl::StrAppend(&record, "check=", check, "\n");
   record.append(kHealthBytes - status.size() - reason.size(), '\n');
   return record;
 }
 
 std::optional<Service> DecodeServiceRecord(std::string_view id, std::string_view record) {
-  Service service{.id = std::string(id), .status = ServiceStatus::kFailing};
+  Service service{
+      .id = std::string(id), .status = ServiceStatus::kFailing, .check = DecodeSharedCheck("")};
   while (!record.empty()) {
     const std::string_view line = record.substr(0, record.find('\n'));
     record.remove_prefix(std::min(line.size() + 1, record.size()));

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,6 +49,24 @@ std::string_view ToString(ServiceReason reason);
 std::optional<ServiceStatus> ParseServiceStatus(std::string_view text);
 std::optional<ServiceReason> ParseServiceReason(std::string_view text);
 
+// How other nodes can test an instance once gossip has lost its member. All members can read it.
+struct SharedCheck {
+  enum class Kind : uint8_t {
+    kPrivate,  // only the owner can tell whether the instance is healthy
+    kConnect,  // a TCP connection is enough
+    kHttp,     // a GET request without TLS or extra headers
+    kUnknown,  // COMPAT(0.9.0): its records do not describe the check
+  };
+  Kind kind = Kind::kPrivate;
+  uint16_t port = 0;  // 0: the instance's port
+  // The rest applies only to kHttp.
+  std::string path{};             // without a query string
+  std::set<uint16_t> statuses{};  // those that pass; empty: 200 to 299
+  uint32_t timeout_ms = 2000;
+
+  friend bool operator==(const SharedCheck&, const SharedCheck&) = default;
+};
+
 struct Service {
   std::string name{};
   std::string id{};       // unique on its member; empty: the name
@@ -58,6 +77,7 @@ struct Service {
   ServiceStatus status = ServiceStatus::kPassing;
   ServiceReason reason = ServiceReason::kNone;
   std::vector<std::string> tags{};  // free text, in the owner's order
+  SharedCheck check{};
 
   bool HasTag(std::string_view tag) const;
   friend bool operator==(const Service&, const Service&) = default;
@@ -72,7 +92,14 @@ absl::Status ValidateServiceId(std::string_view id);
 absl::Status ValidateServiceLabel(std::string_view key, std::string_view value);
 // 1 to kServiceTagBytesMax bytes of UTF-8 without ASCII control characters.
 absl::Status ValidateServiceTag(std::string_view tag);
+// A slash, followed by at most 1023 visible ASCII characters.
+absl::Status CheckHttpPath(std::string_view path);
 absl::Status ValidateService(const Service& service);
+
+// One line of text, which is empty for kUnknown. `check` must be valid.
+std::string EncodeSharedCheck(const SharedCheck& check);
+// An invalid check, or a kind of a later release, becomes kPrivate.
+SharedCheck DecodeSharedCheck(std::string_view text);
 
 std::string ServiceKey(std::string_view id);
 // `service` must be valid. The length depends on neither the status nor the reason, so a change of

@@ -10,27 +10,31 @@ import unittest
 from web_traffic import WebServer
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import BUILT, GOSSIP_PORT, skip_without_root, temporary_directory  # noqa: E402
+from local_cluster import (BUILT, GOSSIP_PORT, loopback_addresses,  # noqa: E402
+                           skip_without_root, temporary_directory)
 from service_cluster import HTTP_PORT, HostCluster, ServiceCluster, get  # noqa: E402
 from site_network import Link, SiteNetwork  # noqa: E402
 from waiting import wait_for  # noqa: E402
 
 
-class StaleInstances(unittest.TestCase):
-    """n1 is the balancer. n2, n3 and n4 offer web, and their ports always accept connections."""
+class LookupTest(unittest.TestCase):
+    """n1 answers the lookups."""
 
-    def setUp(self):
+    def form(self, count):
         folder = self.enterContext(temporary_directory())
         self.template = pathlib.Path(folder, "template")
-        self.cluster = cluster = self.enterContext(ServiceCluster(folder, 4))
+        self.cluster = cluster = self.enterContext(ServiceCluster(folder, count))
         self.consul = cluster.host(0).settings["consul.bind"] = f"{cluster.addresses[0]}:8500"
         cluster.form()
-        for node, tags in ((1, "red"), (2, "big"), (3, "red big blue")):
-            server = WebServer(cluster.names[node], cluster.addresses[node])
-            self.addCleanup(server.close)
-            cluster.run(node, "services", "add", "web", str(server.port),
-                        *(f"--tag={tag}" for tag in tags.split()))
-        cluster.wait_for_addresses("web", [1, 2, 3])
+        wait_for("n1 has the state", lambda: cluster.attempt(0, "services").returncode == 0)
+
+    def serve(self, node):
+        server = WebServer(self.cluster.names[node], self.cluster.addresses[node])
+        self.addCleanup(server.close)
+        return server
+
+    def add(self, node, server, *flags):
+        self.cluster.run(node, "services", "add", "web", str(server.port), *flags)
 
     def ask_consul(self, *tags):
         query = "".join(f"&tag={tag}" for tag in tags if tag)
@@ -62,6 +66,16 @@ class StaleInstances(unittest.TestCase):
         return "".join(f"{note['level']} {note['text']}" for note in self.status()["notes"]
                        if note["code"] == "SERVICE_STALE")
 
+
+class StaleInstances(LookupTest):
+    """n1 is the balancer. n2, n3 and n4 offer web, and their ports always accept connections."""
+
+    def setUp(self):
+        self.form(4)
+        for node, tags in ((1, "red"), (2, "big"), (3, "red big blue")):
+            self.add(node, self.serve(node), *(f"--tag={tag}" for tag in tags.split()))
+        self.cluster.wait_for_addresses("web", [1, 2, 3])
+
     def test_each_row_of_the_table(self):
         cluster = self.cluster
         self.assertEqual(self.note(), "")
@@ -92,7 +106,122 @@ class StaleInstances(unittest.TestCase):
         self.expect("n2")
 
 
+class ChecksInAPair(LookupTest):
+    """n2's daemon is killed, and its backends keep accepting connections."""
+
+    def setUp(self):
+        self.form(2)
+        self.add(0, self.serve(0), "--tag=primary")
+        self.backend = self.serve(1)
+
+    def lose_the_peer(self, members):
+        self.expect(members)
+        self.cluster.kill(1)
+        wait_for("n2 is dead", lambda: self.status()["members"]["dead"] == 1)
+
+    def test_the_repeated_check_decides(self):
+        self.add(1, self.backend, "--tag=primary", "--http=/up")
+        self.lose_the_peer("n1 n2")
+        for status in 503, 302, 0:
+            self.expect("n1 n2")
+            self.backend.statuses["/up"] = status
+            self.expect("n1")
+            self.expect("n1", "primary")
+            self.backend.statuses["/up"] = 200
+        self.assertEqual(self.backend.requested_paths, {"/up"})
+        self.cluster.stop_for_restart(0)
+        self.cluster.launch(0)
+        self.cluster.wait_for_addresses("web", [0, 1], [0])
+
+    def test_a_denied_or_blocked_check_counts_as_not_repeated(self):
+        check_server = WebServer("n2", self.cluster.addresses[1])
+        self.add(1, self.backend, "--id=denied", "--http=/up")
+        self.add(1, self.serve(1), "--id=blocked", "--http=/up",
+                 f"--check-port={check_server.port}")
+        self.expect_instances("blocked denied web")
+        self.cluster.kill(1)
+        self.backend.statuses["/up"] = 403
+        check_server.close()
+        wait_for("both outnumber n1's instance", lambda: ["stale"] * 2 == [
+            row["reason"] for row in self.cluster.data(0, "services", "web") if "unchecked" in row])
+        self.add(0, self.serve(0), "--id=second")
+        self.expect_instances("second web")
+
+    def expect_instances(self, ids):
+        wait_for(f"n1 serves {ids}", lambda: ids.split() == sorted(
+            row["id"] for row in self.cluster.data(0, "services", "web", "--served")))
+
+    def test_a_private_check_is_not_repeated(self):
+        self.add(1, self.backend, "--tag=primary", "--http=/up?secret")
+        self.lose_the_peer("n1 n2")
+        self.backend.requested_paths.clear()
+        self.expect("n1")
+        self.expect("n1", "primary")
+        self.cluster.run(0, "services", "drain", "web")
+        self.expect("n2")
+        self.assertEqual(self.backend.requested_paths, set())
+
+
+class UncheckedInstances(LookupTest):
+    def test_each_lookup_counts_its_own_instances(self):
+        self.form(3)
+        for node, tag in enumerate(("red", "red", "blue")):
+            self.add(node, self.serve(node), f"--tag={tag}", "--http=/up?secret")
+        self.expect("n1 n2 n3")
+        for node in 1, 2:
+            self.cluster.kill(node)
+        wait_for("n1 is alone", lambda: self.status()["members"]["dead"] == 2)
+        self.expect("n1 n2 n3")
+        self.expect("n1", "red")
+        self.expect("n3", "blue")
+
+
+class AnAddressThatWasNeverReached(LookupTest):
+    def test_it_gets_no_request(self):
+        self.form(2)
+        cluster = self.cluster
+        second, = loopback_addresses(1)
+        server = WebServer("n2", second)
+        self.addCleanup(server.close)
+        cluster.stop_for_restart(1)
+        cluster.host(1).settings["gossip.advertise"] = ",".join(
+            f"{address}:{GOSSIP_PORT}" for address in (cluster.addresses[1], second))
+        cluster.launch(1)
+        wait_for("n2 answers", lambda: cluster.attempt(1, "members").returncode == 0)
+        self.add(1, server, f"--address={second}", "--http=/up")
+        wait_for("n1 serves it", lambda: cluster.resolve(0, "web") == {second})
+        cluster.kill(1)
+        wait_for("n2 is dead", lambda: self.status()["members"]["dead"] == 1)
+        server.requested_paths.clear()
+        wait_for("it is served without a check", lambda: [("stale", True)] == [
+            (row["reason"], row.get("unchecked")) for row in cluster.data(0, "services", "web")])
+        self.assertEqual(server.requested_paths, set())
+
+
 class RestartDuringAPartition(unittest.TestCase):
+    def test_dns_keeps_answering_when_the_stale_instance_goes_away(self):
+        folder = self.enterContext(temporary_directory())
+        cluster = self.enterContext(ServiceCluster(folder, 2))
+        cluster.form()
+        server = WebServer("n2", cluster.addresses[1])
+        self.addCleanup(server.close)
+        for node in 0, 1:
+            cluster.run(node, "services", "add", "web", str(server.port))
+        cluster.wait_for_addresses("web", [0, 1])
+        cluster.kill(1)
+        wait_for("n1 is alone", lambda: "1 dead" in cluster.attempt(0, "members").stdout)
+        cluster.stop_for_restart(0)
+        cluster.launch(0)
+        cluster.wait_for_addresses("web", [0, 1], [0])
+        server.close()
+
+        def has_dropped_it():
+            addresses = cluster.resolve(0, "web") or set()
+            self.assertIn(cluster.addresses[0], addresses)
+            return len(addresses) == 1
+
+        wait_for("n1 serves only its own instance", has_dropped_it)
+
     def test_dns_keeps_answering_while_the_state_arrives(self):
         skip_without_root()
         network = self.enterContext(SiteNetwork("abb"))

@@ -9,12 +9,26 @@ from typing import Any
 
 
 class WebServer:
-    """Answers every GET with its name. The virtual host busy.test has the status 429."""
+    """Answers every GET with its name. The virtual host busy.test has the status 429.
+
+    `statuses` overrides the status of a path. The status 0 gets no response.
+    """
 
     def __init__(self, name: str, address: str, port: int = 0) -> None:
+        statuses: dict[str, int] = {}
+        paths: set[str] = set()
+        self.statuses, self.requested_paths = statuses, paths
+
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
-                self.send_response(429 if self.headers.get_all("Host") == ["busy.test"] else 200)
+                paths.add(self.path)
+                is_busy = self.headers.get_all("Host") == ["busy.test"]
+                if not (status := statuses.get(self.path, 429 if is_busy else 200)):
+                    self.rfile.read()  # until the client gives up
+                    return
+                self.send_response(status)
+                if status == 302:
+                    self.send_header("Location", "/redirected")
                 self.send_header("Content-Length", str(len(name)))
                 self.end_headers()
                 self.wfile.write(name.encode())

@@ -17,7 +17,8 @@ namespace {
 
 constexpr size_t kLastServedBytesMax = size_t{64} << 20;
 
-void EncodeStoredInstance(const ServiceInstance& instance, lists::Instance* out) {
+void EncodeStoredInstance(const StoredInstance& stored, lists::Instance* out) {
+  const ServiceInstance& instance = stored.instance;
   const Service& service = instance.service;
   out->set_service(service.name);
   out->set_id(service.id);
@@ -31,6 +32,8 @@ void EncodeStoredInstance(const ServiceInstance& instance, lists::Instance* out)
     label->set_value(value);
   }
   for (const std::string& tag : service.tags) out->add_tags(tag);
+  out->set_check(EncodeSharedCheck(service.check));
+  out->set_is_reached(stored.is_reached);
 }
 
 std::optional<ServiceInstance> DecodeStoredInstance(const lists::Instance& stored) {
@@ -39,7 +42,8 @@ std::optional<ServiceInstance> DecodeStoredInstance(const lists::Instance& store
                   .address = stored.address(),
                   .port = static_cast<uint16_t>(stored.port()),
                   .weight = stored.weight(),
-                  .tags = {stored.tags().begin(), stored.tags().end()}};
+                  .tags = {stored.tags().begin(), stored.tags().end()},
+                  .check = DecodeSharedCheck(stored.check())};
   for (const lists::Label& label : stored.labels()) service.labels[label.key()] = label.value();
   const auto address = ParseIp(service.address);
   if (!address || !ValidateService(service).ok() || !IsValidMemberName(stored.member())) {
@@ -65,7 +69,7 @@ std::vector<StoredInstance> LastServedFile::Load() {
   for (const lists::List& list : message.lists()) {
     for (const lists::Instance& stored : list.instances()) {
       if (auto one = DecodeStoredInstance(stored))
-        instances.push_back({*std::move(one), is_recent, true});
+        instances.push_back({*std::move(one), is_recent, true, is_recent && stored.is_reached()});
     }
   }
   for (const lists::UnprobedInstance& stored : message.unprobed()) {
@@ -73,7 +77,8 @@ std::vector<StoredInstance> LastServedFile::Load() {
     if (!one) continue;
     one->service.status = ParseServiceStatus(stored.status()).value_or(ServiceStatus::kFailing);
     one->service.reason = ParseServiceReason(stored.reason()).value_or(ServiceReason::kError);
-    instances.push_back({*std::move(one), is_recent && stored.is_recent(), false});
+    instances.push_back({*std::move(one), is_recent && stored.is_recent(), false,
+                         is_recent && stored.instance().is_reached()});
   }
   return instances;
 }
@@ -82,18 +87,19 @@ void LastServedFile::Save(const std::vector<StoredInstance>& instances) {
   if (instances.empty() && bytes_.empty()) return;
   lists::Lists message;
   std::map<std::string, lists::List*> by_service;
-  for (const auto& [instance, is_recent, is_signed] : instances) {
-    if (is_recent && is_signed) {
+  for (const StoredInstance& one : instances) {
+    const ServiceInstance& instance = one.instance;
+    if (one.is_recent && one.is_signed) {
       lists::List*& list = by_service[instance.service.name];
       if (list == nullptr) list = message.add_lists();
       list->set_name(instance.service.name);
-      EncodeStoredInstance(instance, list->add_instances());
+      EncodeStoredInstance(one, list->add_instances());
     } else {
       lists::UnprobedInstance* out = message.add_unprobed();
-      EncodeStoredInstance(instance, out->mutable_instance());
+      EncodeStoredInstance(one, out->mutable_instance());
       out->set_status(std::string(ToString(instance.service.status)));
       out->set_reason(std::string(ToString(instance.service.reason)));
-      out->set_is_recent(is_recent);
+      out->set_is_recent(one.is_recent);
     }
   }
   std::string encoded = WithChecksum(kInstanceListsHeader, message.SerializeAsString());

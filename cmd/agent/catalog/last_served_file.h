@@ -20,8 +20,9 @@ inline constexpr std::string_view kInstanceListsHeader = "sotto-instances 1";
 
 struct StoredInstance {
   ServiceInstance instance;
-  bool is_recent = false;  // see StalePolicy::IsRecent
-  bool is_signed = false;  // its member has signed the address; stored only if it is recent
+  bool is_recent = false;   // see StalePolicy::IsRecent
+  bool is_signed = false;   // its member has signed the address; stored only if it is recent
+  bool is_reached = false;  // this node has reached its member at the address
 
   friend bool operator==(const StoredInstance&, const StoredInstance&) = default;
 };

@@ -64,6 +64,15 @@ void StalePolicy::Track(const Input& input) {
   }
 }
 
+// A member that has returned is not dead, so its own state decides about its instances.
+bool StalePolicy::AwaitsState(const Input& input, const ServiceInstance& instance, Recent& recent) {
+  // COMPAT(0.9.0): its instance may be an old primary whose check this node cannot see.
+  if (instance.service.check.kind == SharedCheck::Kind::kUnknown) return false;
+  const bool has_returned = input.returned.contains(instance.member);
+  recent.returned_at = has_returned ? std::min(recent.returned_at, input.now) : Instant::Never();
+  return has_returned && input.now < recent.returned_at + kStateWaitTime;
+}
+
 std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
   std::map<std::string, LiveOffer> offers;
   for (const ServiceInstance& instance : input.instances) {
@@ -93,11 +102,12 @@ std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
     if (host != input.live_hosts.end() && host->second != instance->member) continue;
     const LiveOffer& offer = offers[absl::AsciiStrToLower(instance->service.name)];
     Recent& recent = recent_[KeyOf(*instance)];
+    const bool awaits_state = AwaitsState(input, *instance, recent);
     if (IsNeededByService(input, offer, recent.is_kept)) {
       recent.is_kept = true;
       recent.needed_until = input.now + kReturnTime;
     } else if (offer.has_replacement || (input.now >= recent.needed_until && !input.is_cut_off)) {
-      recent.is_kept = false;
+      recent.is_kept &= awaits_state;
     }
     if (!recent.is_kept && offer.Covers(instance->service)) continue;
     const auto result = input.accepts.find(instance->endpoint);

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,6 +21,8 @@ class StalePolicy {
  public:
   // The members of a healed partition return one by one, within this time.
   static constexpr Duration kReturnTime = Duration::Seconds(5);
+  // The state of a member that has returned arrives within this time, even over slow links.
+  static constexpr Duration kStateWaitTime = Duration::Seconds(10);
   // An instance is dropped this long after it was last served or accepted a probe, because another
   // host may get its address. A node that reaches half or less never gives up.
   static constexpr Duration kGiveUpTime = Duration::Seconds(600);
@@ -41,9 +44,10 @@ class StalePolicy {
     bool is_cut_off = false;                       // this node is alone, or was a moment ago
     bool is_ready = true;                          // `instances` has those of the live members
     std::map<Endpoint, std::string> live_hosts{};  // by their addresses, with port 0
+    std::set<std::string> returned{};              // alive members whose state has not arrived yet
   };
 
-  // Returns the instances to probe. Each is served while it accepts connections. One that is marked
+  // Returns the instances to probe. Each is served while its probes succeed. One that is marked
   // as `fallback` is served only by lookups that find nothing else.
   std::vector<ServiceInstance> Select(const Input& input);
   // Adds an instance from before the start. `was_live`: its member was, when this node stopped.
@@ -58,11 +62,13 @@ class StalePolicy {
   struct Recent {
     Instant expiry = Instant::Never();
     Instant needed_until{};
-    bool is_kept = true;  // every lookup serves it, if it accepts connections
+    Instant returned_at = Instant::Never();  // of its member
+    bool is_kept = true;                     // it is no fallback
   };
 
   static Key KeyOf(const ServiceInstance& one) { return {one.member, one.service.id}; }
   void Track(const Input& input);
+  static bool AwaitsState(const Input& input, const ServiceInstance& instance, Recent& recent);
 
   std::map<Key, Recent> recent_;
 };

@@ -13,6 +13,7 @@
 #include "cmd/agent/keys/unmet.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/state/lookup_rule.h"
 
 namespace sotto {
 namespace {
@@ -57,13 +58,20 @@ size_t CountInState(const NodeView& view, MemberState state) {
 }
 
 bool IsServedByItsTags(const ServiceInstance& lost, const std::vector<ServiceInstance>& all) {
-  return lost.fallback && std::ranges::none_of(all, [&lost](const ServiceInstance& other) {
-           const auto has_tag = [&other](const std::string& tag) {
-             return other.service.HasTag(tag);
-           };
-           return other.served && other.service.name == lost.service.name &&
-                  std::ranges::all_of(lost.service.tags, has_tag);
-         });
+  if (!lost.fallback) return false;
+  LookupRule rule;
+  for (const ServiceInstance& other : all) {
+    const auto has_tag = [&other](const std::string& tag) { return other.service.HasTag(tag); };
+    if (other.service.name == lost.service.name &&
+        std::ranges::all_of(lost.service.tags, has_tag)) {
+      rule.Add(MatchOf(other));
+    }
+  }
+  return rule.Decide(MatchOf(lost)).served;
+}
+
+std::pair<std::string, Endpoint> MemberAddressOf(const ServiceInstance& instance) {
+  return {instance.member, {instance.endpoint.ip, 0}};
 }
 
 bool AcceptsProbes(const StaleSet& stale, const ServiceInstance& one) {
@@ -99,6 +107,7 @@ StaleProber::StaleProber(Node* node, const Roster* roster, Options options)
       restored_(file_.Load()),
       awaited_(roster->Awaited()) {
   for (const StoredInstance& one : restored_) {
+    if (one.is_reached) reached_.insert(MemberAddressOf(one.instance));
     if (!one.is_recent) continue;
     policy_.Remember(one.instance, std::ranges::binary_search(awaited_, one.instance.member));
   }
@@ -134,6 +143,11 @@ bool StaleProber::Observe(Instant now) {
                                                       CountInState(*view_, MemberState::kDead)});
   const size_t restored = restored_.size();
   DropRestored(*state_, now);
+  const std::set<std::string> known_dead = std::exchange(known_dead_, ListKnownDead());
+  must_update_ |= known_dead != known_dead_ ||
+                  std::ranges::any_of(unreached_, [this](const MemberAddress& address) {
+                    return IsReachedInView(address);
+                  });
   const Duration pause = probes_.has_targets() ? kStaleUpdatePause : kUnprobedUpdatePause;
   must_update_ |= before == nullptr || before->services_revision() != state_->services_revision() ||
                   was_alone != is_alone_ || restored != restored_.size() ||
@@ -145,6 +159,7 @@ void StaleProber::Update(Instant now) {
   must_update_ = false;
   updated_ = now;
   ListInstances(*state_);
+  MarkReachedInstances();
 
   const bool has_lost = std::ranges::any_of(instances_, IsLostInstance);
   const bool awaits_contact = !state_->ready() && now < started_ + kFirstContactTime;
@@ -156,6 +171,8 @@ void StaleProber::Update(Instant now) {
                            .is_ready = state_->ready()};
   for (const StoredInstance& one : instances_) {
     if (MayBeStale(one.instance)) input.instances.push_back(one.instance);
+    const MemberInfo* owner = IsLostInstance(one) ? OwnerIn(*view_, one.instance.member) : nullptr;
+    if (owner != nullptr && owner->state == MemberState::kAlive) input.returned.insert(owner->name);
   }
   if (options_.is_evicted()) input.instances.clear();
   const auto is_unconfirmed = [this](const ServiceInstance& one) {
@@ -166,11 +183,12 @@ void StaleProber::Update(Instant now) {
 
   StaleSet stale = Probe(policy_.Select(input), awaits_contact);
   stale.is_cut_off = input.is_cut_off;
+  stale.known_dead = known_dead_;
   // A node announces itself after it has tried its contacts.
   const bool may_begin_early =
       was_alone_ && is_alone_ && view_->standing.announced && !stale.accepting.empty();
-  // The answers must not stop between the first contact and the arrival of the members' state.
-  const bool continues_early = !is_alone_ && node_.State()->stale()->is_served_early;
+  // Once begun, the answers must not stop. An empty one stays an error while the node is cut off.
+  const bool continues_early = node_.State()->stale()->is_served_early;
   stale.is_served_early = !state_->ready() && (may_begin_early || continues_early);
   for (const StoredInstance& stored : restored_) {
     const ServiceInstance& one = stored.instance;
@@ -210,13 +228,43 @@ void StaleProber::DropRestored(const ClusterState& state, Instant now) {
 
 void StaleProber::ListInstances(const ClusterState& state) {
   instances_ = restored_;
-  auto gossiped = state.WithStale({})->With({}, true)->Instances("", InstanceFilter::kAll);
+  auto gossiped = state.WithStale({.known_dead = known_dead_})
+                      ->With({}, true)
+                      ->Instances("", InstanceFilter::kAll);
   if (!gossiped.ok()) return;
   for (ServiceInstance& instance : *gossiped) {
     if (instance.member_state != MemberState::kAlive && IsRemoved(instance.member)) continue;
     const bool is_signed = HasSignedAddress(*view_, instance);
     instances_.push_back({.instance = std::move(instance), .is_signed = is_signed});
   }
+}
+
+// The view has only the latest address, and none from before a restart.
+void StaleProber::MarkReachedInstances() {
+  const std::set<MemberAddress> before = std::exchange(reached_, {});
+  unreached_.clear();
+  for (StoredInstance& one : instances_) {
+    if (!NeedsOwnProbe(one.instance.service.check)) continue;
+    const MemberAddress address = MemberAddressOf(one.instance);
+    one.is_reached = before.contains(address) || IsReachedInView(address);
+    (one.is_reached ? reached_ : unreached_).insert(address);
+  }
+}
+
+bool StaleProber::IsReachedInView(const MemberAddress& address) const {
+  const MemberInfo* member = OwnerIn(*view_, address.first);
+  return member != nullptr && member->reached_at == address.second;
+}
+
+// A suspicion of a later boot is newer than the verdict.
+std::set<std::string> StaleProber::ListKnownDead() const {
+  std::set<std::string> dead;
+  for (const auto& [name, dead_ms] : roster_.DeadBeforeStart()) {
+    const MemberInfo* member = OwnerIn(*view_, name);
+    const auto verdict = member != nullptr ? roster_.VerdictOn(name) : std::nullopt;
+    if (!verdict || member->incarnation.boot_number() <= verdict->boot) dead.insert(name);
+  }
+  return dead;
 }
 
 StaleSet StaleProber::Probe(const std::vector<ServiceInstance>& selected, bool awaits_contact) {
@@ -226,20 +274,25 @@ StaleSet StaleProber::Probe(const std::vector<ServiceInstance>& selected, bool a
       allowed.emplace(one.instance.member, one.instance.endpoint);
   }
   StaleSet stale;
-  std::set<Endpoint> targets;
+  std::vector<BackendProbes::Target> targets;
   for (const ServiceInstance& one : selected) {
     const MemberInfo* owner = OwnerIn(*view_, one.member);
     const bool is_expected = owner != nullptr ? owner->state == MemberState::kAlive
                                               : std::ranges::binary_search(awaited_, one.member);
     const bool is_probed =
         allowed.contains({one.member, one.endpoint}) && !(awaits_contact && is_expected);
-    if (is_probed) targets.insert(one.endpoint);
-    const auto result = probes_.accepts().find(one.endpoint);
-    if (!is_probed || result == probes_.accepts().end()) {
+    BackendProbes::Target target{one.endpoint, one.service.check};
+    // A member can sign any address, so that alone must not direct this node's requests.
+    if (NeedsOwnProbe(target.check) && !reached_.contains(MemberAddressOf(one))) target.check = {};
+    if (is_probed) targets.push_back(target);
+    using Result = BackendProbes::Result;
+    const Result result = is_probed ? probes_.ResultOf(target) : Result::kPending;
+    if (result == Result::kPending) {
       stale.unverified.insert(absl::AsciiStrToLower(one.service.name));
-    } else if (result->second) {
-      (one.fallback ? stale.fallbacks : stale.accepting)
-          .emplace(one.member, one.service.name, one.endpoint);
+    } else if (result != Result::kFailing) {
+      const std::tuple key(one.member, one.service.name, one.endpoint);
+      (one.fallback ? stale.fallbacks : stale.accepting).insert(key);
+      if (result == Result::kUnchecked && !one.fallback) stale.unchecked.insert(key);
     }
   }
   probes_.SetTargets(targets, updated_);
@@ -252,7 +305,7 @@ void StaleProber::Store() {
   for (const StoredInstance& one : instances_) {
     const MemberInfo* owner = OwnerIn(*view_, one.instance.member);
     if (owner != nullptr && owner->is_self) continue;
-    others.push_back({one.instance, policy_.IsRecent(one.instance), one.is_signed});
+    others.push_back({one.instance, policy_.IsRecent(one.instance), one.is_signed, one.is_reached});
   }
   if (!others.empty()) next_store_ = updated_ + kStaleStorePause;
   file_.Save(others);

@@ -1,5 +1,5 @@
 // Keeps the instances of lost members in the node's state, also across a restart. Gossip cannot
-// tell a blocked gossip port from a dead host, but a connection to a backend can.
+// tell a blocked gossip port from a dead host, but a probe of a backend can.
 //
 // Ownership: the node and the roster outlive it. Threads: a reconciler. Errors: none.
 #ifndef SOTTO_CMD_AGENT_CATALOG_STALE_PROBER_H_
@@ -9,12 +9,13 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "cmd/agent/catalog/backend_probes.h"
 #include "cmd/agent/catalog/last_served_file.h"
-#include "cmd/agent/catalog/port_probes.h"
 #include "cmd/agent/catalog/stale_policy.h"
 #include "cmd/agent/health_note.h"
 #include "cmd/agent/hosts/roster.h"
@@ -46,11 +47,16 @@ class StaleProber final : public Reconciler {
   void Stop();
 
  private:
+  using MemberAddress = std::pair<std::string, Endpoint>;
+
   // Reads the node without copying an instance. Returns whether Update, which does, is needed.
   bool Observe(Instant now);
   void Update(Instant now);
   void DropRestored(const ClusterState& state, Instant now);
   void ListInstances(const ClusterState& state);
+  void MarkReachedInstances();
+  bool IsReachedInView(const MemberAddress& address) const;
+  std::set<std::string> ListKnownDead() const;
   // Sets the targets of the probes, and returns their results.
   StaleSet Probe(const std::vector<ServiceInstance>& selected, bool awaits_contact);
   void Store();
@@ -67,7 +73,10 @@ class StaleProber final : public Reconciler {
   const Instant started_;
   LastServedFile file_;
   StalePolicy policy_;
-  PortProbes probes_;
+  BackendProbes probes_;
+  // The members and IP addresses of the instances whose checks need a probe of their own.
+  std::set<MemberAddress> reached_;
+  std::set<MemberAddress> unreached_;
   std::vector<StoredInstance> restored_;        // from the file, until their members return
   std::map<std::string, Instant> returned_at_;  // of those members
   Instant cut_off_until_;
@@ -79,6 +88,7 @@ class StaleProber final : public Reconciler {
   ClusterStateRef state_;
   std::shared_ptr<const NodeView> view_;
   std::vector<std::string> awaited_;  // see Roster::Awaited
+  std::set<std::string> known_dead_;  // see StaleSet
   bool is_alone_ = false;
   std::pair<size_t, size_t> alive_and_dead_;  // members in `view_`
 

@@ -300,7 +300,13 @@ void Roster::See(const MemberInfo& member, Host& host) {
   host.state = member.state == MemberState::kLeft ? State::kLeft : State::kDead;
 }
 
+void Roster::SetDeathListener(std::function<void()> listener) {
+  const std::lock_guard lock(mutex_);
+  death_listener_ = std::move(listener);
+}
+
 void Roster::DeclareDead(Host& host, int64_t dead_ms) const {
+  if (death_listener_) death_listener_();
   host.was_declared_dead = true;
   host.is_unreported |= std::exchange(host.is_awaited, false);
   host.died_unix_ms = options_.unix_ms() - std::clamp<int64_t>(dead_ms, 0, options_.keep_dead_ms);

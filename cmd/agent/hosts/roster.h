@@ -95,6 +95,9 @@ class Roster {
   const absl::Status& damage() const { return damage_; }
   const Options& options() const { return options_; }
 
+  // `listener` runs whenever a host is declared dead. It must not block or call the roster.
+  void SetDeathListener(std::function<void()> listener);
+
   void OnRecord(const ClusterRecord& record);
   // `ephemeral_s` is above 0 for ephemeral members. A host that it omits stays what it was.
   void Update(const NodeView& view, const AdmittedAt& admitted_at,
@@ -212,6 +215,7 @@ class Roster {
   const Options options_;
   absl::Status damage_;
   mutable std::mutex mutex_;  // guards what follows
+  std::function<void()> death_listener_;
   std::map<std::string, Host> hosts_;
   std::map<std::string, Tombstone> tombstones_;
   std::map<std::string, NameHistory> histories_;  // of the names with a revocation

@@ -45,7 +45,7 @@ SOTTO_MESSAGE(Instance, "instance", SOTTO_FIELD(service), SOTTO_FIELD(id), SOTTO
               SOTTO_FIELD(member_state), SOTTO_FIELD(address), SOTTO_FIELD(port),
               SOTTO_FIELD(weight), SOTTO_FIELD(labels), SOTTO_FIELD(status, 0, kInstanceStatus),
               SOTTO_FIELD(reason, kNullIfEmpty), SOTTO_FIELD(served), SOTTO_FIELD(tags, kOptional),
-              SOTTO_FIELD(fallback, kOmitIfEmpty));
+              SOTTO_FIELD(fallback, kOmitIfEmpty), SOTTO_FIELD(unchecked, kOmitIfEmpty));
 
 SOTTO_MESSAGE(CheckRequest, "", SOTTO_FIELD(http, kOmitIfEmpty), SOTTO_FIELD(tcp, kOmitIfEmpty),
               SOTTO_FIELD(ttl_s, kOmitIfEmpty | kAboveMinimum, kCheckSeconds),

@@ -78,6 +78,9 @@ struct Instance {
   Strings tags{};       // free text
   // It is not served here, but a lookup by tag serves it as stale if that finds nothing else.
   bool fallback = false;
+  // Its member is lost or suspect, and the node cannot repeat its check. A lookup serves such
+  // instances if they outnumber the passing ones on alive members.
+  bool unchecked = false;
   static const Type& Describe();
 };
 

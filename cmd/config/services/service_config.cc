@@ -15,7 +15,6 @@
 namespace sotto {
 namespace {
 
-constexpr size_t kHttpPathBytesMax = 1024;
 constexpr size_t kHttpHeadersBytesMax = 2048;
 constexpr Duration kCheckTimeMin = Duration::Millis(100);
 constexpr Duration kCheckTimeMax = Duration::Hours(24);
@@ -33,20 +32,6 @@ absl::Status CheckTime(const char* field, std::optional<Duration> time) {
   if (!time || (*time >= kCheckTimeMin && *time <= kCheckTimeMax)) return absl::OkStatus();
   return InvalidService(absl::StrCat(field, " is ", ToText(*time), "; expected ",
                                      ToText(kCheckTimeMin), " to ", ToText(kCheckTimeMax)));
-}
-
-absl::Status CheckHttpPath(const std::string& path) {
-  if (!path.starts_with('/')) {
-    return InvalidService(
-        "check.http must be a path such as \"/healthz\", not a URL; the check connects to the "
-        "service's own address and port. For HTTPS, also set check.tls");
-  }
-  const auto is_visible = [](char c) { return c > ' ' && c <= '~'; };
-  if (path.size() <= kHttpPathBytesMax && std::ranges::all_of(path, is_visible)) {
-    return absl::OkStatus();
-  }
-  return InvalidService(absl::StrCat("check.http must have at most ", kHttpPathBytesMax,
-                                     " ASCII characters and no spaces; percent-encode the others"));
 }
 
 absl::Status CheckHttpOptions(const ServiceCheck& check) {
@@ -134,6 +119,23 @@ absl::Status CheckHealthCheck(const ServiceCheck& check) {
   return CheckTime("check.timeout", check.timeout);
 }
 
+// Headers and a query string can hold secrets, so such a check stays on this host.
+SharedCheck SharedCheckOf(const ServiceConfig& service) {
+  if (!service.check) return {.kind = SharedCheck::Kind::kConnect};
+  const ServiceCheck& check = *service.check;
+  const bool has_other_address = !check.address.empty() && check.address != service.address;
+  if (!check.Connects() || check.tls || has_other_address || !check.headers.empty()) return {};
+  const auto port = static_cast<uint16_t>(check.port == service.port ? 0 : check.port.value_or(0));
+  if (!check.http) return {.kind = SharedCheck::Kind::kConnect, .port = port};
+  if (check.http->find('?') != std::string::npos) return {};
+  SharedCheck shared{.kind = SharedCheck::Kind::kHttp,
+                     .port = port,
+                     .path = *check.http,
+                     .timeout_ms = static_cast<uint32_t>(check.Timeout().millis())};
+  for (const int64_t status : check.statuses) shared.statuses.insert(static_cast<uint16_t>(status));
+  return shared;
+}
+
 // An inline TOML table.
 class InlineTable {
  public:
@@ -200,14 +202,15 @@ Service RecordOf(const ServiceConfig& service) {
           .port = static_cast<uint16_t>(service.port),
           .weight = static_cast<uint32_t>(service.weight),
           .labels = service.labels,
-          .tags = service.tags};
+          .tags = service.tags,
+          .check = SharedCheckOf(service)};
 }
 
 absl::Status CheckServiceConfig(const ServiceConfig& service) {
   SOTTO_RETURN_IF_ERROR(CheckNumber("port", service.port, 65'535));
   SOTTO_RETURN_IF_ERROR(CheckNumber("weight", service.weight, kServiceWeightMax));
-  SOTTO_RETURN_IF_ERROR(ValidateService(RecordOf(service)));
-  return service.check ? CheckHealthCheck(*service.check) : absl::OkStatus();
+  if (service.check) SOTTO_RETURN_IF_ERROR(CheckHealthCheck(*service.check));
+  return ValidateService(RecordOf(service));
 }
 
 std::string ToToml(const std::vector<ServiceConfig>& services) {

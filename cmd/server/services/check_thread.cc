@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cmd/server/services/probe.h"
+#include "cmd/agent/catalog/socket_check.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/thread_name.h"
 
@@ -14,7 +14,7 @@ CheckThread::CheckThread(Step step, std::unique_ptr<CheckThread> previous)
   const absl::Status started = StartThread(&thread_, [this, run = std::move(step)] {
     NameThread("sotto-check");
     previous_.reset();
-    while (!is_stopped_) AwaitDescriptor(-1, 0, run(*this), stop_);
+    while (!is_stopped_) AwaitDescriptor(-1, 0, run(*this), stop_.fd());
     has_ended_ = true;
   });
   if (!started.ok()) has_ended_ = true;

@@ -2,7 +2,7 @@
 // each session, so a new one needs no reload.
 //
 // Ownership: borrows the socket. Threads: one at a time.
-// Errors: see Step.
+// Errors: see CheckSession::Step.
 #ifndef SOTTO_CMD_SERVER_SERVICES_CHECK_TLS_H_
 #define SOTTO_CMD_SERVER_SERVICES_CHECK_TLS_H_
 
@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "cmd/agent/catalog/socket_check.h"
 #include "cmd/config/services/service_config.h"
 #include "gossip/base/member.h"
 
@@ -19,19 +20,13 @@ struct ssl_st;
 
 namespace sotto {
 
-class CheckTls {
+class CheckTls final : public CheckSession {
  public:
-  struct Step {
-    size_t bytes = 0;     // that were read or written
-    short wait = 0;       // if not 0, poll for these events and repeat the call
-    std::string error{};  // also set at the end of the input
-  };
-
   CheckTls(int fd, const ServiceCheck& check, const Endpoint& target);
 
-  Step Handshake();
-  Step Write(std::string_view bytes);
-  Step Read(std::span<char> buffer);
+  Step Handshake() override;
+  Step Write(std::string_view bytes) override;
+  Step Read(std::span<char> buffer) override;
 
  private:
   Step Finish(int result, size_t bytes) const;

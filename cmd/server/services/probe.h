@@ -6,30 +6,19 @@
 #ifndef SOTTO_CMD_SERVER_SERVICES_PROBE_H_
 #define SOTTO_CMD_SERVER_SERVICES_PROBE_H_
 
-#include <chrono>
 #include <string>
 #include <vector>
 
+#include "cmd/agent/catalog/socket_check.h"
 #include "cmd/config/services/service_config.h"
 #include "cmd/server/handlers/handler_process.h"
 #include "gossip/base/member.h"
-#include "gossip/state/service.h"
 
 namespace sotto {
-
-struct CheckResult {
-  ServiceReason reason = ServiceReason::kNone;  // kNone: the check has passed
-  std::string detail;                           // for the operator; it never leaves this host
-  std::string error_output{};                   // an excerpt of a failed command's output
-};
 
 // `own_address` is the target of a check whose service names no address. Its port is ignored.
 CheckResult RunProbe(const ServiceConfig& service, const Endpoint& own_address,
                      const StopSignal& stop, const std::vector<std::string>& allowed_networks = {});
-
-// Waits for `events` on `fd`, which may be -1. Returns false at the deadline or after a stop.
-bool AwaitDescriptor(int fd, short events, std::chrono::steady_clock::time_point deadline,
-                     const StopSignal& stop);
 
 }  // namespace sotto
 

@@ -171,7 +171,8 @@ std::vector<api::Instance> ToApi(const std::vector<ServiceInstance>& instances) 
                     .reason = instance.stale ? "stale" : std::string(ToString(service.reason)),
                     .served = instance.served,
                     .tags = service.tags,
-                    .fallback = instance.fallback});
+                    .fallback = instance.fallback,
+                    .unchecked = instance.unchecked});
   }
   return list;
 }

@@ -7,8 +7,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/api/services/instance_lists.h"
+#include "cmd/api/services/lookup.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/state/fallbacks.h"
 
 namespace sotto::cli {
 namespace {
@@ -35,9 +35,7 @@ std::map<std::string, Candidates> CandidatesOf(const TemplateNeeds& needs,
     }
   }
   for (auto& [name, candidates] : wanted) {
-    std::vector<api::Instance>& list = candidates.served;
-    ServeFallbacks(list.begin(), list.end(), [](api::Instance& one) { one.reason = "stale"; });
-    std::erase_if(list, [](const api::Instance& one) { return !one.served; });
+    candidates.served = api::ServedByLookup(std::move(candidates.served));
   }
   return wanted;
 }

@@ -48,8 +48,8 @@ void Catalog::Update(const ClusterState& state, const std::shared_ptr<const Node
   std::map<std::string, CatalogService> services;
   for (const ServiceInstance& instance : *instances) {
     services[absl::AsciiStrToLower(instance.service.name)].instances.push_back(
-        {nodes[instance.member], instance.service, instance.served, instance.stale,
-         instance.fallback});
+        {nodes[instance.member], instance.service, instance.member_state, instance.served,
+         instance.stale, instance.fallback, instance.unchecked});
   }
   if (nodes != nodes_) ++index_;
   nodes_ = std::move(nodes);

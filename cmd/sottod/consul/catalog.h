@@ -27,9 +27,12 @@ struct CatalogNode {
 struct CatalogInstance {
   CatalogNode node;
   Service service;
+  // As in ServiceInstance.
+  MemberState member_state = MemberState::kAlive;
   bool served = false;
-  bool stale = false;     // it is served only because its port accepts connections
-  bool fallback = false;  // see ServiceInstance
+  bool stale = false;
+  bool fallback = false;
+  bool unchecked = false;
 
   friend bool operator==(const CatalogInstance&, const CatalogInstance&) = default;
 };

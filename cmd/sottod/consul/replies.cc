@@ -14,7 +14,7 @@
 #include "crypto/sha256.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
-#include "gossip/state/fallbacks.h"
+#include "gossip/state/lookup_rule.h"
 
 namespace sotto::consul {
 namespace {
@@ -139,9 +139,9 @@ class Writer {
         if (Selects(instance)) selected.push_back(instance);
       }
       if (selection_.tags.empty()) continue;
-      ServeFallbacks(selected.begin() + first, selected.end(),
-                     [](CatalogInstance& one) { one.stale = one.node.passing = true; });
+      ApplyLookupRule(selected.begin() + first, selected.end());
     }
+    for (CatalogInstance& one : selected) one.node.passing |= one.served;
     if (selection_.passing) std::erase_if(selected, [](const auto& one) { return !one.served; });
     return selected;
   }

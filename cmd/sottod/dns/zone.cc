@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <cstddef>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/endpoint_text.h"
-#include "gossip/state/fallbacks.h"
+#include "gossip/state/lookup_rule.h"
 
 namespace sotto::dns {
 namespace {
@@ -92,12 +93,12 @@ void Zone::Add(const ZoneInstance& instance) {
 }
 
 void Zone::AddTags(std::span<const ZoneInstance> instances) {
-  struct Match {
-    const ZoneInstance* instance;
-    bool served;
-    bool fallback;
+  const auto match_of = [](const ZoneInstance& one) {
+    return LookupMatch{one.member_state == MemberState::kAlive, one.live && one.passing, one.stale,
+                       one.fallback, one.unchecked};
   };
-  std::map<Labels, std::vector<Match>> lookups;
+  // An instance counts once, even if two of its tags have the same name here.
+  std::map<Labels, std::set<const ZoneInstance*>> lookups;
   for (const ZoneInstance& instance : instances) {
     const std::string service = absl::AsciiStrToLower(instance.service);
     if (IsReservedLabel(service)) continue;
@@ -105,15 +106,18 @@ void Zone::AddTags(std::span<const ZoneInstance> instances) {
       Labels host = HostLabels(tag);
       if (host.empty()) continue;
       host.push_back(service);
-      lookups[host].push_back({&instance, instance.live && instance.passing, instance.fallback});
+      lookups[host].insert(&instance);
     }
   }
-  for (auto& [host, matches] : lookups) {
-    ServeFallbacks(matches.begin(), matches.end(), [](const Match&) {});
+  for (const auto& [host, matches] : lookups) {
+    LookupRule rule;
+    for (const ZoneInstance* one : matches) rule.Add(match_of(*one));
     // _SERVICE._tcp is the lookup without a tag.
     const bool has_srv_name = host.size() == 2 && host.front() != "tcp";
     const Labels srv = has_srv_name ? Labels{"_" + host.back(), "_" + host.front()} : host;
-    for (const Match& match : matches) Offer(*match.instance, host, srv, match.served);
+    for (const ZoneInstance* one : matches) {
+      Offer(*one, host, srv, rule.Decide(match_of(*one)).served);
+    }
   }
 }
 

@@ -37,7 +37,11 @@ struct ZoneInstance {
   bool passing = true;
   std::vector<std::string> tags{};
   bool is_partial = false;  // its service may have working instances that are not served
-  bool fallback = false;    // the names of its tags list it if they have no other instance
+  // As in ServiceInstance. They decide whether the names of its tags list it.
+  MemberState member_state = MemberState::kAlive;
+  bool stale = false;
+  bool fallback = false;
+  bool unchecked = false;
 };
 
 struct ZoneMember {

@@ -30,22 +30,22 @@ std::vector<ZoneMember> ZoneMembersOf(const NodeView& view) {
 std::shared_ptr<const Zone> ZoneOf(const ClusterState& state, const std::string& salt,
 
                                    const std::vector<ZoneMember>& members) {
+  const auto listed = state.Instances("", InstanceFilter::kAll);
+  if (!listed.ok()) return nullptr;
   std::vector<ZoneInstance> instances;
-  // The first list creates the names, and the second adds the records.
-  for (const InstanceFilter filter : {InstanceFilter::kAll, InstanceFilter::kLiving}) {
-    const auto listed = state.Instances("", filter);
-    if (!listed.ok()) return nullptr;
-    for (const ServiceInstance& instance : *listed) {
-      instances.push_back({.service = instance.service.name,
-                           .endpoint = instance.endpoint,
-                           .weight = SrvWeight(instance.service.weight),
-                           .live = filter == InstanceFilter::kLiving,
-                           .passing = instance.served,
-                           .tags = instance.service.tags,
-                           .is_partial = state.stale()->unverified.contains(
-                               absl::AsciiStrToLower(instance.service.name)),
-                           .fallback = instance.fallback});
-    }
+  for (const ServiceInstance& instance : *listed) {
+    instances.push_back({.service = instance.service.name,
+                         .endpoint = instance.endpoint,
+                         .weight = SrvWeight(instance.service.weight),
+                         .live = instance.served || state.StateOf(instance.member) != nullptr,
+                         .passing = instance.served,
+                         .tags = instance.service.tags,
+                         .is_partial = state.stale()->unverified.contains(
+                             absl::AsciiStrToLower(instance.service.name)),
+                         .member_state = instance.member_state,
+                         .stale = instance.stale,
+                         .fallback = instance.fallback,
+                         .unchecked = instance.unchecked});
   }
   return std::make_shared<const Zone>(instances, salt, state.stale()->is_cut_off, members);
 }

@@ -318,6 +318,10 @@ awaitable<absl::Status> Conversation::Open(std::chrono::seconds handshake_timeou
   if (!status.ok()) co_return status;
   status = BeginSealed(theirs);
   if (status.ok()) parts_->context.reporter().NoteConnected(peer_.name);
+  if (status.ok() && !is_server_) {
+    const tcp::endpoint remote = channel_->remote();
+    parts_->context.reached().NoteReached(peer_.name, FromAsio(remote.address(), remote.port()));
+  }
   if (status.ok() && released.ok()) parts_->context.Release(*released);
   if (status.ok() && !is_self()) status = co_await SendKeyHistory(theirs.history_digest);
   co_return status;

@@ -59,6 +59,27 @@ check.ttl = "30s")");
   EXPECT_EQ(RecordOf(again.config.services[1]), RecordOf(services[1]));
 }
 
+TEST(ServiceConfig, SharesOnlyAPlainCheckWithTheMembers) {
+  const std::pair<std::string, std::string> rows[] = {
+      {"", "tcp 0"},
+      {"check = { tcp = true, port = 8080 }", "tcp 0"},
+      {"check = { tcp = true, port = 81 }", "tcp 81"},
+      {"check = { http = '/up' }", "http 0 2000 /up"},
+      {"check = { http = '/', port = 81, timeout = '1s', statuses = [429] }", "http 81 1000 / 429"},
+      {"check = { http = '/up?token=a' }", "private"},
+      {"check = { http = '/up', headers = { Host = 'a' } }", "private"},
+      {"check = { http = '/up', tls = true }", "private"},
+      {"check = { tcp = true, tls = true }", "private"},
+      {"check = { http = '/up', address = '127.0.0.1' }", "private"},
+      {"check = { run = ['/bin/true'] }", "private"},
+      {"check = { ttl = '1s' }", "private"}};
+  for (const auto& [setting, shared] : rows) {
+    const ConfigResult result = Load(kWeb + setting);
+    SOTTO_ASSERT_OK(result.status());
+    EXPECT_EQ(EncodeSharedCheck(RecordOf(result.config.services.at(0)).check), shared) << setting;
+  }
+}
+
 TEST(ServiceConfig, NamesEachMistake) {
   const std::string web = kWeb;
   const std::pair<std::string, const char*> mistakes[] = {

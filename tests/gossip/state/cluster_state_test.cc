@@ -138,6 +138,73 @@ TEST(ServiceRecordTest, TagsAndNewLabelKeysUseFieldsThatOlderNodesSkip) {
   EXPECT_THAT(ValidateService(service), HasCode("SERVICE_INVALID"));
 }
 
+TEST(ServiceRecordTest, AReceiverRepeatsOnlyAValidCheck) {
+  using Kind = SharedCheck::Kind;
+  Service service{.name = "web", .id = "web", .port = 80};
+  for (const SharedCheck& check :
+       {SharedCheck(), SharedCheck{Kind::kUnknown}, SharedCheck{Kind::kConnect, 81},
+        SharedCheck{Kind::kHttp, 0, "/a=b"}, SharedCheck{Kind::kHttp, 81, "/", {200, 429}, 500}}) {
+    service.check = check;
+    EXPECT_EQ(DecodeServiceRecord("web", EncodeServiceRecord(service)), service);
+  }
+  const std::string record = "name=web\nport=80\nstatus=passing\n";
+  EXPECT_EQ(DecodeServiceRecord("web", record)->check.kind, Kind::kUnknown);
+  for (const char* text :
+       {"later 1", "tcp", "tcp 65536", "http 0 1", "http 0 1 http://a/", "http 0 1 /a\rHost:b",
+        "http 0 1 / HTTP/1.0", "http 0 1 /a?b", "http 0 1 / 100", "http 0 -1 /"}) {
+    EXPECT_EQ(DecodeServiceRecord("web", record + "check=" + text)->check, SharedCheck()) << text;
+  }
+  service.check.path = "/\nport=1";
+  EXPECT_THAT(ValidateService(service), HasCode("SERVICE_INVALID"));
+}
+
+// Sets the member's state, and gives it an instance of web with `tag`.
+ClusterStateRef WithMember(const ClusterState& state, const std::string& member,
+                           MemberState member_state, const std::string& tag = "any") {
+  Service service = Web();
+  service.tags = {tag};
+  const ClusterStateRef offered = With(state, member, {.offer = {service}});
+  StateDocument document = *offered->StateOf(member);
+  document.member_state = member_state;
+  document.visible = member_state != MemberState::kDead;
+  return state.With({{member, document}}, true);
+}
+
+TEST(ClusterStateTest, UncheckedInstancesAreServedWhereTheyOutnumberThePassingOnes) {
+  StaleSet stale;
+  for (const char* member : {"b", "c"}) {
+    stale.accepting.emplace(member, "web", *ParseEndpoint("10.0.0.1:80"));
+  }
+  stale.unchecked = stale.accepting;
+  ClusterStateRef state = ClusterState().WithStale(stale);
+  state = WithMember(*state, "a", MemberState::kAlive, "primary");
+  state = WithMember(*state, "b", MemberState::kDead, "primary");
+  EXPECT_EQ(MembersOf(*state->Instances("web")), "a ");
+  for (const MemberState third : {MemberState::kSuspect, MemberState::kDead}) {
+    state = WithMember(*state, "c", third, "replica");
+    EXPECT_EQ(MembersOf(*state->Instances("web")), "a b c ");
+    EXPECT_EQ(MembersOf(*state->InstancesWithTag("web", "primary")), "a ");
+  }
+  state = WithMember(*state, "d", MemberState::kSuspect);
+  EXPECT_EQ(MembersOf(*state->Instances("web")), "a b c d ");
+  state = WithMember(*state, "d", MemberState::kAlive);
+  EXPECT_EQ(MembersOf(*state->Instances("web")), "a d ");
+  EXPECT_EQ(MembersOf(*state->InstancesWithTag("web", "replica")), "c ");
+}
+
+TEST(ClusterStateTest, ASuspicionDoesNotReviveAMemberThatIsKnownToBeDead) {
+  const StaleSet dead{.known_dead = {"a"}};
+  const ClusterStateRef suspected = WithMember(ClusterState(), "a", MemberState::kSuspect);
+  for (const ClusterStateRef& state :
+       {suspected->WithStale(dead),
+        WithMember(*ClusterState().WithStale(dead), "a", MemberState::kSuspect)}) {
+    EXPECT_TRUE(state->Instances("web", InstanceFilter::kLiving)->empty());
+    EXPECT_THAT(state->Owners("web", "key"), HasCode("TOO_FEW_INSTANCES"));
+    EXPECT_EQ(MembersOf(*WithMember(*state, "a", MemberState::kAlive)->Instances("web")), "a ");
+    EXPECT_EQ(MembersOf(*state->WithStale({})->Instances("web")), "a ");
+  }
+}
+
 TEST(ClusterStateTest, ATagLimitsTheOwners) {
   Service blue = Web();
   blue.tags = {"blue"};

@@ -97,6 +97,17 @@ TEST_F(StalePolicyTest, ANewPrimaryReplacesTheOldOneAtOnce) {
   EXPECT_EQ(After({}), "1?");
 }
 
+TEST_F(StalePolicyTest, ANewInstanceDoesNotReplaceOneWhoseMemberHasReturned) {
+  EXPECT_EQ(FromPassingTo("xxxf"), "123");
+  Set("xxxp");
+  input_.returned = {"1", "2"};
+  input_.instances[1].service.check.kind = SharedCheck::Kind::kUnknown;
+  EXPECT_EQ(After({}), "12?3?");
+  input_.returned.insert("3");
+  EXPECT_EQ(After(StalePolicy::kReturnTime), "12?3?");
+  EXPECT_EQ(After(StalePolicy::kStateWaitTime), "1?2?3?");
+}
+
 TEST_F(StalePolicyTest, ASuspicionKeepsAnInstanceButBringsNoneBack) {
   EXPECT_EQ(FromPassingTo("xpp"), "");
   input_.reach = Reach::kUncertain;
@@ -172,6 +183,8 @@ TEST(LastServedFileTest, ValidatesInstancesAndProbesNoneFromAnOldFile) {
   StoredInstance probed{Backend(1, 'x'), true, true}, foreign{Backend(2, 'x'), true, false};
   StoredInstance drained{Backend(3, 'x')};
   probed.instance.service.tags = {"blue"};
+  probed.instance.service.check = {SharedCheck::Kind::kHttp, 81, "/up", {204}};
+  probed.is_reached = true;
   drained.instance.service.status = ServiceStatus::kDraining;
   LastServedFile(dir.path()).Save({});
   EXPECT_TRUE(std::filesystem::is_empty(dir.path()));
@@ -180,7 +193,7 @@ TEST(LastServedFileTest, ValidatesInstancesAndProbesNoneFromAnOldFile) {
   const std::string path = dir.File("last-served");
   std::filesystem::last_write_time(
       path, std::filesystem::last_write_time(path) - 2 * LastServedFile::kAgeMax);
-  probed.is_recent = foreign.is_recent = false;
+  probed.is_reached = probed.is_recent = foreign.is_recent = false;
   EXPECT_THAT(LastServedFile(dir.path()).Load(), ElementsAre(probed, foreign, drained));
 }
 
