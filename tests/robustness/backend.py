@@ -1,4 +1,7 @@
-"""A machine's application port. It stays open while the daemon is dead or frozen."""
+"""A machine's application port. It stays open while the daemon is dead or frozen.
+
+It answers every request with an HTTP status.
+"""
 
 import contextlib
 import socket
@@ -15,6 +18,7 @@ class Backend:
         with ThreadPoolExecutor(1) as thread:  # only this thread enters the host's namespace
             thread.submit(network.enter, host).result()
             self._listener = thread.submit(socket.socket).result()
+        self.status = 200
         self._listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self._listener.bind(("", BACKEND_PORT))
         self.open()
@@ -29,4 +33,11 @@ class Backend:
     def _accept(self) -> None:
         with contextlib.suppress(OSError):
             while True:
-                self._listener.accept()[0].close()
+                client = self._listener.accept()[0]
+                threading.Thread(target=self._answer, args=(client,), daemon=True).start()
+
+    def _answer(self, client: socket.socket) -> None:
+        with client, contextlib.suppress(OSError):
+            client.settimeout(10)
+            if client.recv(4096):
+                client.sendall(f"HTTP/1.1 {self.status} Status\r\n\r\n".encode())

@@ -268,7 +268,7 @@ def needed_stale_backends_are_served(history: History) -> Iterator[Violation]:
 
 @invariant({})
 def dead_backends_are_not_served(history: History) -> Iterator[Violation]:
-    return _wrong_answers(history, Reason.NOT_NEEDED, Reason.REFUSING)
+    return _wrong_answers(history, Reason.NOT_NEEDED, Reason.REFUSING, Reason.FAILING)
 
 
 @invariant({})

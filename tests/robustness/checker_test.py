@@ -160,7 +160,8 @@ FAULTS = {
     checker.dead_backends_are_not_served: [
         lost({"h3"}, MEMBERS, MEMBERS), lost({"h4"}, BUT_H4, MEMBERS),
         together(OWN_TAG_LOST, SERVES_ALL), together(OWN_TAG_LOST, blocked({"h3"}, Traffic.TCP)),
-        together(MAJORITY_LOST, add(Period("h3", 50, State.PORT_CLOSED)))],
+        together(MAJORITY_LOST, add(Period("h3", 50, State.PORT_CLOSED))),
+        together(MAJORITY_LOST, add(Period("h3", 50, State.CHECK_FAILS)))],
     checker.withdrawn_backends_are_not_served: [
         add(Period("h3", 50, State.DRAINED)), together(DRAINED, SERVES_ALL),
         together(DRAINED, add(Period("h3", NOW, State.DOWN)),
@@ -237,6 +238,12 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(reported(healed(NOW - 5), closed), set())
         for plant in healed(NOW - 5), together(healed(NOW - 15), closed):
             self.assertEqual(reported(plant), {"dead_backends_are_not_served"})
+
+    def test_only_a_node_that_has_reached_a_member_must_repeat_its_check(self):
+        fails = together(MAJORITY_LOST, add(Period("h3", 50, State.CHECK_FAILS)))
+        self.assertEqual(reported(fails, has_http_checks=True), {"dead_backends_are_not_served"})
+        self.assertEqual(reported(fails, blocked({"h3"}, Traffic.UDP, at=0), has_http_checks=True),
+                         set())
 
     def test_only_a_node_that_was_cut_off_while_it_started_may_stay_unready(self):
         silent = change(Lookup, "h0", END, served=set(), served_by_tag={})

@@ -94,6 +94,10 @@ class Faults:
         machine.power_off()
         self.on_heal(machine.start)
 
+    def fail_check(self, machine: Machine, _: Machine) -> None:
+        machine.fail_check()
+        self.on_heal(machine.start)
+
     def drain(self, machine: Machine, _: Machine) -> None:
         machine.drain(True)
         self.on_heal(lambda: machine.drain(False))

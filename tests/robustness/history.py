@@ -28,6 +28,7 @@ class State(enum.Enum):
     STARTING = "the daemon is starting"
     WITHDRAWN = "the daemon was told to stop or leave, which withdraws its backend"
     PORT_CLOSED = "the backend accepts no connection"
+    CHECK_FAILS = "the backend accepts connections, but fails its check"
     DRAINED = "the backend is drained"
     DRAIN_PENDING = "a drain or its end is not confirmed yet"
     DISK_FULL = "the disk is full"
@@ -284,6 +285,7 @@ class History:
     records: list[Record] = dataclasses.field(default_factory=list)
     round_trip_s: float = 0  # of the longest link between sites
     has_shared_database: bool = False
+    has_http_checks: bool = False
     _start: float = dataclasses.field(default_factory=time.monotonic)
     _unix_start: float = dataclasses.field(default_factory=time.time)
 

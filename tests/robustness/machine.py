@@ -186,6 +186,14 @@ class Machine:
                 self.enter(State.PORT_CLOSED)
                 self._backend.close()
 
+    def fail_check(self) -> None:
+        """The daemon dies, so it cannot report that. The backend recovers at its next start."""
+        with self._mutex:
+            self.stop(signal.SIGKILL)
+            if not self.is_in(State.CHECK_FAILS):
+                self.enter(State.CHECK_FAILS)
+                self._backend.status = 503
+
     def drain(self, is_wanted: bool) -> None:
         """The supervisor repeats the command until it succeeds."""
         with self._mutex:
@@ -215,6 +223,8 @@ class Machine:
                 if self.is_in(State.PORT_CLOSED):
                     self._backend.open()
                     self.leave(State.PORT_CLOSED)
+                self._backend.status = 200
+                self.leave(State.CHECK_FAILS)
                 self.enter(State.STARTING)
                 self._cluster.launch(self.id, *flags)
                 daemon = self.daemon = self._cluster.processes[self.id]

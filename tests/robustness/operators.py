@@ -124,9 +124,10 @@ class Operators:
     def _deploy(self, machine: Machine) -> None:
         if not self._deployment.is_embedded:
             machine.append_config(f'[dns]\nbind = "{machine.host.address}:{DNS_PORT}"\n')
+        check = 'http = "/"' if "http_check" in self._deployment.features else "tcp = true"
         machine.append_config(
             f'[[service]]\nname = "web"\nport = {BACKEND_PORT}\ntags = ["{tag_of(machine.id)}"]\n'
-            'weight = 1\ncheck = { tcp = true }\n')
+            f'weight = 1\ncheck = {{ {check} }}\n')
         if "scheduled" in self._deployment.features:
             machine.append_config(
                 f'[rotation]\ninterval = "{ROTATION_INTERVAL_S}s"\nretire_after = "10s"\n')

@@ -6,6 +6,7 @@ LOCK_HANDOVER = 6  # a release, a lost race and a grant
 VIP_TTL = 12  # as docs/locks.md advises; a handover can take the longest TTL in use
 DETECTION = 6  # a direct probe, an indirect probe, a TCP probe and gossip
 RECONNECT = 8  # a probe, the TCP and TLS handshakes, and a sync
+BACKEND_CHECK = 2
 BACKEND_PROBE = 2
 DATABASE_POLL = 20  # a login, and the transactions of a key change
 DAEMON_START = 30  # a login, the schema and the keys

@@ -27,6 +27,7 @@ _STALE_AFTER_RETURN_S = 10
 _LOOK_BACK_S = 50
 _MARGIN_S = 3
 _SETTLE_S = 1.5
+_PING_S_PER_MEMBER = 2  # a node pings the members in turn, in a new order for each round
 
 _CANNOT_CONNECT = (State.DOWN, State.CLOCK_BEHIND, State.KEY_WITHHELD, State.EVICTED)
 _MAY_WITHDRAW = (State.DRAINED, State.DRAIN_PENDING, State.WITHDRAWN)
@@ -40,6 +41,7 @@ class Reason(enum.Enum):
     DRAINED = "is drained"
     LEFT = "has left"
     REFUSING = "is dead, and accepts no connection"
+    FAILING = "is dead, and fails its check"
     NOT_NEEDED = "is dead, and the node has a majority and a live instance"
 
     @property
@@ -101,6 +103,10 @@ class _Series:
         self._has_discovery = history.has_shared_database
         self._reconnect_s = _RECONNECT_S + round_trips.RECONNECT * history.round_trip_s
         self._probe_s = _PROBE_S + round_trips.BACKEND_PROBE * history.round_trip_s
+        self._has_http_checks = history.has_http_checks
+        if history.has_http_checks:
+            self._probe_s += round_trips.BACKEND_CHECK * history.round_trip_s
+        self._has_reached, self._reachable_since = False, math.inf
         self._node, self._backend, self._tag = node, backend, tag
         self._reason: Reason | None = None
         self._is_enforced = self._has_answered = False
@@ -113,6 +119,7 @@ class _Series:
             self._stale_allowed_at = lookup.until
         self._has_answered = not moment.state.has(self._node, State.STARTING) and (
             self._has_answered or bool(lookup.served))
+        self._track_reach(moment)
         reason, within_s = self._expect(moment)
         if reason != self._reason:
             self._is_enforced &= (self._reason, reason) == (Reason.HEALTHY, Reason.NOT_DEAD_YET)
@@ -126,7 +133,7 @@ class _Series:
         is_settling = is_right and (reason != Reason.HEALTHY or self._backend in lookup.alive)
         if reason == Reason.NOT_NEEDED and within_s > 0:
             # A failed probe also removes the instance, before its time after a partition is over.
-            is_settling &= not self._refuses(self._timeline.between(now - self._probe_s, now))
+            is_settling &= not self._fails_probe(self._timeline.between(now - self._probe_s, now))
         self._right_since = min(self._right_since, now) if is_settling else math.inf
         self._wrong_since = math.inf if is_right else min(self._wrong_since, now)
         settle_s = 0 if reason in (Reason.NOT_NEEDED, Reason.LEFT) else _SETTLE_S
@@ -137,6 +144,18 @@ class _Series:
         is_wrong = now >= self._wrong_since + _MARGIN_S * (self._patience - 1)
         return Judgement(lookup, self._tag, self._backend, reason if self._is_enforced else None,
                          self._is_enforced and is_wrong)
+
+    def _track_reach(self, moment: _Moment) -> None:
+        """A node repeats an HTTP check only where it has reached the member."""
+        state, ends, now = moment.state, (self._node, self._backend), moment.lookup.at
+        is_reachable = (self._backend in moment.alive and state.has_udp(*ends)
+                        and not state.drops(*ends, Traffic.SOME)
+                        and not any(state.has(end, *_CANNOT_CONNECT) for end in ends))
+        self._reachable_since = min(self._reachable_since, now) if is_reachable else math.inf
+        self._has_reached |= now >= (
+            self._reachable_since + _PING_S_PER_MEMBER * (len(moment.members) - 1))
+        self._has_reached &= not (state.has(self._node, State.STARTING)
+                                  or state.has(self._backend, State.RETURNING))
 
     def _expect(self, moment: _Moment) -> Expectation:
         state, node, backend = moment.state, self._node, self._backend
@@ -173,10 +192,15 @@ class _Series:
         if moment.needs_no_stale(self._tag):
             return Expectation(Reason.NOT_NEEDED, max(
                 0, self._stale_allowed_at + _STALE_AFTER_RETURN_S - lookup.at))
-        if self._refuses(self._timeline.throughout(moment.since, lookup.until)):
+        throughout = self._timeline.throughout(moment.since, lookup.until)
+        if self._refuses(throughout):
             return Expectation(Reason.REFUSING, self._probe_s)
+        if self._has_http_checks and not self._has_reached:
+            return Expectation()
+        if throughout.has(backend, State.CHECK_FAILS):
+            return Expectation(Reason.FAILING, self._probe_s)
         if (moment.needs_stale(self._tag) and backend in lookup.dead & moment.following.dead
-                and not state.has(backend, *_MAY_CHANGE) and not self._refuses(state)
+                and not state.has(backend, *_MAY_CHANGE) and not self._fails_probe(state)
                 and not state.drops(node, backend, Traffic.SOME)):
             return Expectation(Reason.STALE,
                                self._probe_s if self._is_unchanged(moment) else math.inf)
@@ -194,6 +218,9 @@ class _Series:
     def _refuses(self, state: Interval) -> bool:
         return (state.has(self._backend, State.PORT_CLOSED)
                 or state.drops(self._node, self._backend, Traffic.TCP))
+
+    def _fails_probe(self, state: Interval) -> bool:
+        return self._refuses(state) or state.has(self._backend, State.CHECK_FAILS)
 
     def _is_unchanged(self, moment: _Moment) -> bool:
         """Whether the node has recently seen the instance pass, and cannot have other news."""

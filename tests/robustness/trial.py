@@ -139,7 +139,8 @@ def _main(trial: Trial) -> None:
         pathlib.Path("/proc/self/autogroup").write_text(str(os.nice(0)))
     history = History(trial.patience, open(trial.logs / "steps.log", "w", 1, encoding="utf-8"),
                       round_trip_s=max(trial.schedule.round_trips_ms, default=0) / 1000,
-                      has_shared_database="postgres" in trial.schedule.features)
+                      has_shared_database="postgres" in trial.schedule.features,
+                      has_http_checks="http_check" in trial.schedule.features)
     history.log(trial.schedule)
     cluster = Cluster(str(trial.logs), trial.programs, limit_s=100 * trial.patience)
     for sanitizer in ("ASAN", "UBSAN", "TSAN"):
