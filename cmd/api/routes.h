@@ -216,7 +216,7 @@ inline constexpr TypedRoute<GroupRuleRequest, GroupRuleSet> kPostGroup(
 inline constexpr TypedRoute<StateRequest, std::vector<MemberDocument>> kGetState(
     {"GET", "/v1/state", Permission::kRead, Pool::kStatus, "sotto.state/1",
      "Get the state of the live members"});
-inline constexpr TypedRoute<StateRequest, std::vector<MemberDocument>> kGetStateStream(
+inline constexpr TypedRoute<StateStreamRequest, std::vector<MemberDocument>> kGetStateStream(
     {"GET", "/v1/state/stream", Permission::kRead, Pool::kInline, "sotto.state/1",
      "Follow changes of the members' state", Style::kStateStream});
 inline constexpr TypedRoute<StateUpdateRequest, StateUpdated> kPostState(

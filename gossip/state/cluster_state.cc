@@ -9,6 +9,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/state/last_run_key.h"
 #include "gossip/state/lookup_rule.h"
 #include "gossip/state/placement.h"
 #include "gossip/state/state_update.h"
@@ -86,6 +87,9 @@ bool IsEntryAllowed(const GroupRule& rule, std::string_view key, const std::stri
   }
   if (key.starts_with(kVipKeyPrefix)) {
     return rule.Allows(Permission::kLock, key.substr(kVipKeyPrefix.size()));
+  }
+  if (key.starts_with(kLastRunKeyPrefix)) {
+    return rule.Allows(Permission::kLock, key.substr(kLastRunKeyPrefix.size()));
   }
   return !key.starts_with(kReservedStatePrefix);
 }

@@ -22,6 +22,9 @@ constexpr Rules kInstanceStatus{.values = "passing failing draining"};
 }  // namespace
 
 SOTTO_MESSAGE(StateRequest, "", SOTTO_FIELD(prefix, kOmitIfEmpty),
+              SOTTO_FIELD(member, kOmitIfEmpty), SOTTO_FIELD(all, kOmitIfEmpty));
+
+SOTTO_MESSAGE(StateStreamRequest, "", SOTTO_FIELD(prefix, kOmitIfEmpty),
               SOTTO_FIELD(member, kOmitIfEmpty));
 
 SOTTO_MESSAGE(StateUpdateRequest, "", SOTTO_FIELD(set, kOmitIfEmpty),

@@ -17,6 +17,13 @@ namespace sotto::api {
 struct StateRequest {
   std::string prefix;
   std::string member;  // empty: all members
+  bool all = false;    // also the last known keys of members that are dead or have left
+  static const Type& Describe();
+};
+
+struct StateStreamRequest {
+  std::string prefix;
+  std::string member;  // empty: all members
   static const Type& Describe();
 };
 

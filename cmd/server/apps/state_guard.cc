@@ -13,6 +13,7 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/nearly_full.h"
+#include "gossip/state/last_run_key.h"
 #include "store/files/checked_file.h"
 
 namespace sotto {
@@ -101,6 +102,7 @@ std::vector<std::string> StateGuard::Record(const StateUpdate& update, AppUser u
   for (const std::string& key : update.unset) writers_.erase(key);
   std::vector<std::string> taken_over;
   for (const auto& [key, value] : update.set) {
+    if (key.starts_with(kLastRunKeyPrefix)) continue;  // the users share these, as they share locks
     if (std::exchange(writers_[key], user) && !user) taken_over.push_back(key);
   }
   if (writers_ == before) return taken_over;

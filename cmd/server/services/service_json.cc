@@ -113,7 +113,9 @@ absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterStat
       return CodedError(absl::StatusCode::kUnavailable, codes::kStateNotReady,
                         "this node is stopping, and no longer publishes its state");
     }
-    if (!document->visible || !is_wanted(document->member)) continue;
+    const bool is_listed =
+        document->visible || (request.all && document->member_state != MemberState::kForgotten);
+    if (!is_listed || !is_wanted(document->member)) continue;
     const StateEntries entries = SelectStateKeys(*document->entries, request.prefix);
     if (entries.empty() && !document->is_self) continue;
     needs_self = needs_self && !document->is_self;

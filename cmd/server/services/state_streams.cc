@@ -16,7 +16,7 @@ namespace {
 
 class DocumentStream final : public HttpStream {
  public:
-  DocumentStream(const Node& node, std::string self, api::StateRequest request)
+  DocumentStream(const Node& node, std::string self, api::StateStreamRequest request)
       : node_(node), self_(std::move(self)), request_(std::move(request)) {}
 
   std::string Take() override {
@@ -24,7 +24,7 @@ class DocumentStream final : public HttpStream {
     if (!now->ready()) return "";
     const ClusterStateRef before = std::exchange(sent_, std::move(now));
     if (before == nullptr) {
-      const auto documents = ListDocuments(*sent_, request_, self_);
+      const auto documents = ListDocuments(*sent_, {request_.prefix, request_.member}, self_);
       if (!documents.ok()) {
         sent_ = nullptr;
         return "";
@@ -45,7 +45,7 @@ class DocumentStream final : public HttpStream {
  private:
   const Node& node_;
   const std::string self_;
-  const api::StateRequest request_;
+  const api::StateStreamRequest request_;
   ClusterStateRef sent_;
 };
 
@@ -103,7 +103,7 @@ absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& t
                                                             const StateAccess& access) {
   SOTTO_RETURN_IF_ERROR(access());
   if (target.route == &api::kGetStateStream) {
-    api::StateRequest request;
+    api::StateStreamRequest request;
     SOTTO_RETURN_IF_ERROR(api::ParseRequest(target, "", &request));
     SOTTO_RETURN_IF_ERROR(node.State()->CheckReady());
     return std::make_shared<PreparedStream>(

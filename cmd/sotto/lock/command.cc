@@ -73,6 +73,7 @@ int RunLock(Context& context, const LockFlags& flags) {
   LockedRun run = flags.run;
   const Duration ttl = run.candidate.ttl();
   run.command = context.command();
+  run.period = api::LeaseDuration(flags.period_s);
   run.hold_at_least = api::LeaseDuration(flags.hold_s);
   run.grace = flags.grace_s > 0 ? api::LeaseDuration(flags.grace_s) : ttl / 5;
   if (!flags.no_wait)
@@ -291,7 +292,8 @@ void AddLock(Verb& root) {
       .Word("NAME", &flags->run.candidate.name, false, "The name of the lock")
       .Words("COMMAND", &flags->stray_words, 0, 0, "The command and its arguments, after --")
       .Seconds("--every", &flags->period_s,
-               "The period of a cron job: one host runs it, and the others exit 0")
+               "The period of a cron job: one host runs it, and other starts within half a "
+               "period exit 0")
       .Seconds("--ttl", &flags->run.candidate.ttl_s,
                "Takeover time after a failure, 2s to 60s (default: 10s)")
       .Seconds("--grace", &flags->grace_s,

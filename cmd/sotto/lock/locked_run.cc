@@ -15,8 +15,10 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/sotto/lock/last_run.h"
 #include "cmd/sotto/lock/watchdog.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/protocol/lease/values.h"
@@ -25,6 +27,7 @@ namespace sotto::cli {
 namespace {
 
 constexpr Duration kKillMargin = Duration::Millis(100);  // for the signal to take effect
+constexpr Duration kRecordSpreadTime = Duration::Seconds(2);
 constexpr int kExitSignalBase = 128;
 constexpr int kExitCannotRun = 126;
 constexpr int kExitNotFound = 127;
@@ -48,14 +51,22 @@ class LockHolder {
       : context_(context), run_(run), candidate_(context, run.candidate, std::move(client)) {}
 
   int Run() {
+    const ScheduledRun scheduled{run_.candidate.name, run_.period, UnixMillis()};
     if (const std::optional<int> exit = Acquire()) return *exit;
-    const Instant hold_until = BootNow() + run_.hold_at_least;
+    Instant hold_until = BootNow() + run_.hold_at_least;
+    if (IsScheduled() && HasAlreadyRun(candidate_.client(), scheduled, RecordReadTime())) {
+      candidate_.Release();
+      return static_cast<int>(run_.exit_if_held);
+    }
     context_.Note(absl::StrCat("Acquired lock ", run_.candidate.name, " with token ",
                                candidate_.token(), "."));
     context_.out().flush();
     candidate_.notifier().Enter("holder");
     const Watchdog::ExitStatus exit_status = Supervise();
     const int exit = Report(exit_status);
+    if (IsScheduled() && exit == 0 && !exit_status.is_expired) {
+      hold_until = std::max(hold_until, Record(scheduled));
+    }
     // If the command never started, another host may run it.
     if (exit_status.start_error == 0 && !HoldUntil(hold_until)) return exit;
     if (exit_status.is_orderly) {
@@ -71,13 +82,29 @@ class LockHolder {
  private:
   Instant KillTime() const { return candidate_.deadline() - kKillMargin; }
 
+  bool IsScheduled() const { return run_.period > Duration(); }
+  Duration RecordReadTime() const { return IsScheduled() ? run_.candidate.ttl() / 10 : Duration(); }
+
+  // Returns how long the lock must be held, so that the next holder sees the record.
+  Instant Record(const ScheduledRun& scheduled) {
+    const absl::Status status = RecordRun(candidate_.client(), scheduled);
+    if (!status.ok()) {
+      context_.err() << "warning: a host that starts late may run the command again, because this "
+                        "run was not recorded: "
+                     << Escape(Describe(status)) << ".\n";
+    }
+    const bool matters = UnixMillis() - scheduled.began_unix_ms < run_.period.millis() / 2;
+    return status.ok() && matters ? BootNow() + kRecordSpreadTime : Instant();
+  }
+
   // Returns the exit code if the lease was not acquired.
   std::optional<int> Acquire() {
-    const LockCandidate::Acquisition result = candidate_.Acquire(
-        {.wait = run_.wait,
-         .needed = kKillMargin + run_.grace + run_.candidate.ttl() / lease::kRenewalsPerTtl,
-         .confirms_holder = run_.exit_if_held >= 0,
-         .earlier_run_age = run_.earlier_run_age});
+    const LockCandidate::Acquisition result =
+        candidate_.Acquire({.wait = run_.wait,
+                            .needed = RecordReadTime() + kKillMargin + run_.grace +
+                                      run_.candidate.ttl() / lease::kRenewalsPerTtl,
+                            .confirms_holder = run_.exit_if_held >= 0,
+                            .earlier_run_age = run_.earlier_run_age});
     if (result.signal != 0) return kExitSignalBase + result.signal;
     if (result.status.ok()) return std::nullopt;
     if (result.is_held_elsewhere) return static_cast<int>(run_.exit_if_held);

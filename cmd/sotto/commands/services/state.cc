@@ -253,7 +253,8 @@ absl::StatusOr<int> WatchState(Context& context, const StateFlags& flags) {
   const std::chrono::duration<double> patience(context.TimeoutOr(FollowOptions::kAwaySeconds));
   std::optional<Clock::time_point> lost;
   while (!context.ReaderGone()) {
-    const absl::Status status = client.Watch(api::kGetStateStream, request, handler);
+    const absl::Status status =
+        client.Watch(api::kGetStateStream, {request.prefix, request.member}, handler);
     if (status.ok()) return kExitOk;
     if (flags.end_with_daemon || !MayPass(status)) return api::ExplainOldDaemon(status);
     if (watcher.TakeHasEvents() || (!lost && ErrorCode(status) == codes::kStateNotReady)) {

@@ -1,0 +1,94 @@
+#include "cmd/sotto/lock/last_run.h"
+
+#include <poll.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <functional>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/lease/boot_clock.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/state/last_run_key.h"
+
+namespace sotto::cli {
+namespace {
+
+// Jobs whose lock names change must not fill the member's state.
+constexpr size_t kRunRecordsMax = 100;
+constexpr Duration kRunRecordAgeMax = Duration::Seconds(int64_t{4} * 86'400);  // over half of 7d
+constexpr double kRunRecordWriteSeconds = 2;
+constexpr int kRunRecordRetryMs = 100;
+
+using MemberDocuments = std::vector<api::MemberDocument>;
+
+// A timer often starts its job just after a boot, while the node still fetches the others' state.
+MemberDocuments ReadRunRecords(api::ApiClient& client, const std::string& key, Duration timeout) {
+  const Instant give_up = BootNow() + timeout;
+  for (Instant now = BootNow(); now < give_up; now = BootNow()) {
+    client.set_timeout_s(static_cast<double>((give_up - now).millis() + 1) / 1000);
+    auto answer = client.Call(api::kGetState, {.prefix = key, .all = true});
+    if (answer.ok()) return std::move(answer->data);
+    if (ErrorCode(answer.status()) != codes::kStateNotReady) break;
+    poll(nullptr, 0, kRunRecordRetryMs);
+  }
+  return {};
+}
+
+// The keys to delete from this member's records before it sets `new_key`.
+api::Strings SurplusRunKeys(const MemberDocuments& documents, const std::string& new_key,
+                            int64_t now_unix_ms) {
+  std::vector<std::pair<int64_t, std::string>> newest_first;
+  for (const api::MemberDocument& document : documents) {
+    if (!document.self) continue;
+    for (const auto& [key, value] : document.values) {
+      if (key != new_key) newest_first.emplace_back(ParseUtc(value).value_or(0), key);
+    }
+  }
+  std::ranges::sort(newest_first, std::greater());
+  api::Strings surplus;
+  size_t kept = 1;
+  for (const auto& [began_unix_ms, key] : newest_first) {
+    const bool is_recent = std::abs(now_unix_ms - began_unix_ms) < kRunRecordAgeMax.millis();
+    if (is_recent && kept < kRunRecordsMax) {
+      ++kept;
+    } else {
+      surplus.push_back(key);
+    }
+  }
+  return surplus;
+}
+
+}  // namespace
+
+bool HasAlreadyRun(api::ApiClient client, const ScheduledRun& run, Duration timeout) {
+  const std::string wanted = absl::StrCat(std::string(kLastRunKeyPrefix), run.lock);
+  for (const api::MemberDocument& document : ReadRunRecords(client, wanted, timeout)) {
+    for (const auto& [key, value] : document.values) {
+      const std::optional<int64_t> began_unix_ms = key == wanted ? ParseUtc(value) : std::nullopt;
+      // A record can be in the future, because this host's clock may be the slow one.
+      if (began_unix_ms && std::abs(run.began_unix_ms - *began_unix_ms) < run.period.millis() / 2) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+
+absl::Status RecordRun(api::ApiClient client, const ScheduledRun& run) {
+  const std::string prefix(kLastRunKeyPrefix);
+  const std::string key = prefix + run.lock;
+  client.set_timeout_s(kRunRecordWriteSeconds);
+  api::StateUpdateRequest update{.set = {{key, FormatUtc(run.began_unix_ms)}}};
+  // A starting node accepts writes before it answers reads. The next run then cleans up.
+  if (const auto records = client.Call(api::kGetState, {.prefix = prefix}); records.ok()) {
+    update.unset = SurplusRunKeys(records->data, key, run.began_unix_ms);
+  }
+  return client.Call(api::kPostState, update).status();
+}
+
+}  // namespace sotto::cli
