@@ -460,6 +460,8 @@ std::vector<std::string> AgentAdmin::ReplacedHosts() const {
   return parts_.roster().NamesWith(HostFate::kReplaced);
 }
 
+std::vector<std::string> AgentAdmin::ForgottenHosts() const { return parts_.roster().Forgotten(); }
+
 void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
   parts_.tls->Reconfigure(reload);
 }

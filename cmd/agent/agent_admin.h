@@ -77,6 +77,8 @@ class AgentAdmin final : public ClusterAdmin {
   std::vector<std::string> EvictedHosts() const;
   // Sorted. The names that an issuer has given to a new host, which this node does not know.
   std::vector<std::string> ReplacedHosts() const;
+  // Sorted. The hosts that an operator has reset or forgotten.
+  std::vector<std::string> ForgottenHosts() const;
 
   // Delays renewals while `reload` runs. It gets the files in use and may call ApplyTls. It returns
   // the paths for later renewals.

@@ -15,9 +15,10 @@ constexpr CodeInfo kServicePages[] = {
      "The daemon was not upgraded, or was not restarted after the upgrade.",
      "Compare the versions with `sotto version`. Upgrade the node, then restart it."},
     {"RENDER_BELOW_MIN", "A service has fewer passing instances than --min, so the file was kept.",
-     "Its instances are failing or draining, their hosts are down, or the template has the wrong "
-     "service name.",
-     "Check `sotto services`. To allow an empty list, use --min 0."},
+     "Its instances are failing, their hosts are down, or the template has the wrong service name. "
+     "The last instance also stays after a drain if the template cannot show an empty list.",
+     "Check `sotto services`. To let a drain empty the list, add a {{^services.NAME}} section. To "
+     "allow an empty list after failures too, use --min 0."},
     {"RENDER_CHECK_FAILED", "The check command rejected the new file, so the old file was kept.",
      "The template produces an invalid configuration, or the check command itself is wrong.",
      "Read the check command's output above. To see the new text, run `sotto render --template "

@@ -406,8 +406,9 @@ class ThreeHosts(DiscoveryCase):
         argv = cluster.cli(0, "render", "--template", template, "--to", output, "--min", "3")
         self.spawn("render", argv)
         wait_for("the file is complete", lambda: read(output) == "n1n2n3")
-        cluster.run(2, "services", "drain", "web")
+        self.webs[2].close()
         self.wait_for_log("render", "RENDER_BELOW_MIN")
+        self.assertEqual(read(output), "n1n2n3")
         cluster.run(0, "--config", f"{self.folder}/n1/sottod.toml", "issuer", "add",
                     "--ca-dir", f"{self.folder}/ca")
         cluster.run(0, "evict", "n3", "--yes")
@@ -530,6 +531,7 @@ class ThreeHosts(DiscoveryCase):
         wait_for("the drained instance is gone", lambda: read(output) == "z0 z1 ")
         cluster.run(1, "services", "drain", "web")
         self.wait_for_log("render", "RENDER_BELOW_MIN")
+        wait_for("a drain counts below the minimum too", lambda: read(output) == "z0 ")
 
         # A node that starts while its peers are down is not ready at first.
         for node in ALL:
@@ -539,7 +541,7 @@ class ThreeHosts(DiscoveryCase):
         self.assertEqual(self.targets()[0], 503)
         self.assertIn("SERVFAIL", self.dig("web.sotto.internal"))
         self.assertEqual(cluster.attempt(0, *render[:3], "--min", "0").returncode, 75)
-        self.assertEqual(read(output), "z0 z1 ")
+        self.assertEqual(read(output), "z0 ")
         cluster.launch(2)
         wait_for("n3 runs", lambda: not cluster.attempt(2, "services", "undrain", "web").returncode)
         wait_for("the file follows again", lambda: read(output) == "z0 z2 ")

@@ -240,6 +240,7 @@ void Roster::ApplyResets(const NodeView& view, const std::map<std::string, int64
     const int64_t admitted_ms = admitted.contains(name) ? admitted.at(name) : 0;
     AddTombstone(name, host->second, 0, std::max(options_.unix_ms(), admitted_ms));
     host->second.state = State::kForgotten;
+    host->second.was_reset = true;
     reset_hosts_.insert(name);
   }
 }
@@ -292,6 +293,7 @@ void Roster::See(const MemberInfo& member, Host& host) {
       host.returned_unix_ms = options_.unix_ms();
     }
     host.state = State::kLive;
+    host.was_reset = false;
     has_met_member_ = true;
     return;
   }
@@ -387,6 +389,16 @@ std::set<std::string> Roster::Gone() const {
     if (IsGone(name, host)) names.insert(name);
   }
   return names;
+}
+
+std::vector<std::string> Roster::Forgotten() const {
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, tombstone] : tombstones_) names.insert(name);
+  for (const auto& [name, host] : hosts_) {
+    if (host.was_reset) names.insert(name);  // an ephemeral host leaves no tombstone
+  }
+  return {names.begin(), names.end()};
 }
 
 Roster::Census Roster::Get() const {

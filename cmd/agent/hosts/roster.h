@@ -117,6 +117,8 @@ class Roster {
   bool IsEvicted(const std::string& name) const { return FateOf(name) == HostFate::kEvicted; }
   // Sorted. Only names with a revocation in the record are considered.
   std::vector<std::string> NamesWith(HostFate fate) const;
+  // The hosts that were reset, and the permanent hosts that were forgotten. Sorted.
+  std::vector<std::string> Forgotten() const;
   Census Get() const;
   // Whether a host has had this name, even if it no longer counts.
   bool Remembers(const std::string& name) const;
@@ -167,6 +169,7 @@ class Roster {
     bool is_ephemeral = false;
     // The member table last showed it as dead. A host that was live is also stored as kDead.
     bool was_declared_dead = false;
+    bool was_reset = false;  // not stored
     bool is_awaited = false;
     bool is_unreported = false;       // it was awaited, and no event has reported its death
     bool is_unverified = false;       // from AddUnverified

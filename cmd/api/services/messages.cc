@@ -86,7 +86,8 @@ SOTTO_MESSAGE(RenderReport, "", SOTTO_FIELD(file, 0, {.bytes_max = 4096}),
               SOTTO_FIELD(problem, kOptional, {.bytes_max = 512}),
               SOTTO_FIELD(ttl_s, kOmitIfEmpty | kAboveMinimum, kCheckSeconds));
 
-SOTTO_MESSAGE(EvictedMembers, "", SOTTO_FIELD(members), SOTTO_FIELD(replaced, kOptional));
+SOTTO_MESSAGE(EvictedMembers, "", SOTTO_FIELD(members), SOTTO_FIELD(replaced, kOptional),
+              SOTTO_FIELD(forgotten, kOmitIfEmpty));
 
 SOTTO_MESSAGE(OwnerRequest, "", SOTTO_FIELD(service), SOTTO_FIELD(key),
               SOTTO_FIELD(n, kOmitIfEmpty, kOwnerCount),

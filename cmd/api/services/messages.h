@@ -159,8 +159,9 @@ struct RenderReport {
 };
 
 struct EvictedMembers {
-  Strings members;   // sorted, without the names that a later host has taken
-  Strings replaced;  // sorted; a new host has the name, and this node does not know that host
+  Strings members;      // sorted, without the names that a later host has taken
+  Strings replaced;     // sorted; a new host has the name, and this node does not know that host
+  Strings forgotten{};  // sorted; the hosts that an operator has reset or forgotten
   static const Type& Describe();
 };
 

@@ -77,6 +77,7 @@ struct StateAdmin {
   std::shared_ptr<ProcessReports> reports;
   VipMonitor* vips = nullptr;
   StateGuard* guard = nullptr;
+  std::function<std::vector<std::string>()> forgotten = [] { return std::vector<std::string>(); };
 };
 
 struct TagsOutcome {

@@ -487,7 +487,8 @@ Answer GetVips(const StateAdmin& state, const api::VipsRequest& request) {
 }
 
 Answer GetEvictions(const StateAdmin& state, const api::EmptyRequest&) {
-  return Respond(api::kGetEvictions, StateObserver(state), {state.evicted(), state.replaced()});
+  return Respond(api::kGetEvictions, StateObserver(state),
+                 {state.evicted(), state.replaced(), state.forgotten()});
 }
 
 Answer GetLocalServices(const StateAdmin& state, const api::EmptyRequest&, AppUser user) {

@@ -24,6 +24,7 @@
 #include "cmd/sotto/commands/services/state_call.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/interrupt.h"
+#include "cmd/sotto/render/evidence.h"
 #include "cmd/sotto/render/minimum.h"
 #include "cmd/sotto/render/output_file.h"
 #include "cmd/sotto/render/schedule.h"
@@ -168,18 +169,6 @@ int FailRender(Context& context, const absl::Status& status) {
   return context.Fail(complaint);
 }
 
-// A node that has started without contact to the cluster may not know all instances. It lists
-// the other hosts as dead after about 10 s.
-bool IsStartingAlone(const api::Status& node) {
-  constexpr double kStartingSeconds = 30;
-  return node.members.alive <= 1 && node.up_s < kStartingSeconds;
-}
-
-bool MayBeHidden(const api::Instance& instance, const api::Status& node) {
-  return instance.member != node.node &&
-         (IsStartingAlone(node) || (node.members.alive <= 1 && node.members.dead > 0));
-}
-
 // Follows the services until SIGINT or SIGTERM, through any number of restarts of sottod.
 class RenderLoop {
  public:
@@ -217,7 +206,10 @@ class RenderLoop {
     if (event.event != "snapshot" || !json) return Step();
     snapshot_ = *json;
     instances_ = api::ReadResponse(api::kGetServicesStream, *json).data;
-    if (!is_connected_) is_report_refused_ = false;
+    if (!is_connected_) {
+      is_report_refused_ = false;
+      evidence_.OnConnected();
+    }
     was_ready_ = is_connected_ = true;
     if (!std::exchange(stream_warning_, "").empty()) context_.Note("sottod is ready.");
     schedule_.OnChange(Clock::now());
@@ -287,8 +279,8 @@ class RenderLoop {
     if (!source_.needs().members) members_.emplace();
     if (was_ready_) SendReport(kRenderReportSeconds);
     if (!is_connected_) return;  // a starting node does not know the members yet
-    if (!held_warning_.empty() && DropEvicted()) schedule_.OnChange(Clock::now());
-    if (keeps_unknown_service_ && file_warning_.empty()) schedule_.OnChange(Clock::now());
+    evidence_.Review();
+    if (!held_warning_.empty() && WouldListsChange()) schedule_.OnChange(Clock::now());
     if (!source_.needs().members) return;
     const auto answer = calls_.Call(api::kGetMembers, {.all = true});
     if (!answer.ok()) return;
@@ -302,12 +294,14 @@ class RenderLoop {
     members_ = answer->data;
   }
 
-  // A held list must not send requests to an evicted host. Returns whether a list has changed.
-  bool DropEvicted() {
-    const auto evicted = calls_.Call(api::kGetEvictions);
-    if (!evicted.ok()) return false;
-    const bool had_replaced = lists_.DropMembers(evicted->data.replaced);
-    return lists_.DropMembers(evicted->data.members) || had_replaced;
+  // A held list can lose an instance without a new snapshot, for example after an eviction.
+  bool WouldListsChange() {
+    if (!instances_) return false;
+    LastGoodLists next = lists_;
+    const auto selection =
+        next.Select(source_.needs(), *instances_, flags_.min, evidence_.For(*instances_));
+    return selection.ok() &&
+           (next.Encode() != lists_.Encode() || Describe(selection->held) != held_warning_);
   }
 
   void Report(const std::string& problem) {
@@ -330,17 +324,10 @@ class RenderLoop {
 
   absl::StatusOr<std::string> RenderSelection(const std::vector<api::Instance>& instances,
                                               const std::vector<api::Member>& members) {
-    keeps_unknown_service_ = false;
     SOTTO_RETURN_IF_ERROR(CheckHasTags(source_, snapshot_));
-    std::optional<decltype(calls_.Call(api::kGetStatus))> status;
-    const auto may_exist = [&](const api::Instance& instance) {
-      if (!status) status = calls_.Call(api::kGetStatus);
-      const bool is_hidden = !status->ok() || MayBeHidden(instance, (*status)->data);
-      keeps_unknown_service_ |= is_hidden;
-      return is_hidden;
-    };
-    SOTTO_ASSIGN_OR_RETURN(const auto selection,
-                           lists_.Select(source_.needs(), instances, flags_.min, may_exist));
+    SOTTO_ASSIGN_OR_RETURN(
+        const auto selection,
+        lists_.Select(source_.needs(), instances, flags_.min, evidence_.For(instances)));
     if (!selection.held.ok()) {
       Warn(selection.held, "sotto keeps that service's last list, if it has one.", &held_warning_);
     } else if (!held_warning_.empty()) {
@@ -361,6 +348,7 @@ class RenderLoop {
   ServiceTemplate source_;
   OutputFile& file_;
   ApiClient calls_;  // with a short timeout
+  EvidenceSource evidence_{calls_};
   Interrupt interrupt_;
   Interrupt hangup_{{SIGHUP}, SA_RESTART, /*catches_ignored=*/true};
   RenderSchedule schedule_ = flags_.schedule;
@@ -372,9 +360,8 @@ class RenderLoop {
   Clock::time_point next_review_;
   bool was_ready_ = false;
   bool is_connected_ = false;
-  bool is_report_refused_ = false;      // since the last connection
-  bool keeps_unknown_service_ = false;  // the file has an instance that the node may not see
-  std::string problem_;                 // as last reported to sottod
+  bool is_report_refused_ = false;  // since the last connection
+  std::string problem_;             // as last reported to sottod
   std::string stream_warning_;
   std::string file_warning_;
   std::string held_warning_;

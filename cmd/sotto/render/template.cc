@@ -134,6 +134,7 @@ absl::Status CheckTags(std::string_view text, const Component& parent, LoopKind 
     needs->tags |=
         name.starts_with(kTagPrefix) ||
         (name.starts_with(kServicePrefix) && name.find('.', kServicePrefix.size()) != name.npos);
+    if (child.tag.type == tag_type::section_begin_inverted) needs->empty_branches.insert(name);
     const bool loops = LoopOf(name) != LoopKind::kNone && child.tag.type == tag_type::section_begin;
     SOTTO_RETURN_IF_ERROR(CheckTags(text, child, loops ? LoopOf(name) : loop, needs));
   }
@@ -293,6 +294,15 @@ void Expand(const Component& parent, const TemplateScope& scope, std::string* ou
 }
 
 }  // namespace
+
+std::string MissingEmptyBranch(const TemplateNeeds& needs, const std::string& list) {
+  const std::string named = std::string(kServicePrefix) + list;
+  if (needs.lists.contains(list) && !needs.empty_branches.contains(named)) {
+    return "{{^" + named + "}}";
+  }
+  const bool is_in_loop = needs.all_services && list.find('.') == std::string::npos;
+  return is_in_loop && !needs.empty_branches.contains("instances") ? "{{^instances}}" : "";
+}
 
 absl::StatusOr<ServiceTemplate> ServiceTemplate::Parse(const std::string& bytes) {
   const absl::StatusOr<std::string> decoded = DecodeTextLines(bytes);

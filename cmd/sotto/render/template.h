@@ -28,7 +28,11 @@ struct TemplateNeeds {
   bool all_services = false;
   bool members = false;
   bool tags = false;
+  std::set<std::string> empty_branches{};  // the names of the {{^NAME}} sections
 };
+
+// The inverted section that the template needs before this list may be empty. "" if it lacks none.
+std::string MissingEmptyBranch(const TemplateNeeds& needs, const std::string& list);
 
 class ServiceTemplate {
  public:

@@ -12,6 +12,7 @@
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/render/minimum.h"
 #include "cmd/sotto/render/output_file.h"
+#include "cmd/sotto/render/removal_watch.h"
 #include "cmd/sotto/render/schedule.h"
 #include "cmd/sotto/render/template.h"
 #include "gossip/base/coded_error.h"
@@ -178,8 +179,8 @@ TEST(LastGoodLists, ALoopKeepsAServiceThatMayStillExist) {
   const TemplateNeeds needs{.all_services = true};
   LastGoodLists lists;
   ASSERT_TRUE(lists.Select(needs, {Tagged("db", "far", {}), Web("near")}, {}).ok());
-  const auto selection =
-      lists.Select(needs, {}, {}, [](const api::Instance& one) { return one.member == "far"; });
+  const auto selection = lists.Select(
+      needs, {}, {}, {.may_exist = [](const api::Instance& one) { return one.member == "far"; }});
   ASSERT_TRUE(selection.ok());
   EXPECT_THAT(selection->lists, ::testing::ElementsAre(::testing::Key("db")));
   EXPECT_EQ(ErrorCode(selection->held), "RENDER_BELOW_MIN");
@@ -192,18 +193,152 @@ TEST(LastGoodLists, ALoopReportsServedInstancesThatItOmits) {
   EXPECT_THAT(Describe(selection->held), HasSubstr("web has 1 of the 2"));
 }
 
-TEST(LastGoodLists, AHeldListDropsEvictedMembers) {
-  const TemplateNeeds needs{.lists = {"web"}};
-  LastGoodLists lists;
-  ASSERT_TRUE(lists.Select(needs, {Web("a"), Web("b")}, {2}).ok());
-  for (const auto& [evicted, left] : {std::pair("a", "b"), std::pair("b", "c")}) {
-    EXPECT_TRUE(lists.DropMembers({evicted}));
-    EXPECT_FALSE(lists.DropMembers({evicted}));
-    const auto selection = lists.Select(needs, {Web("c")}, {2});
-    ASSERT_TRUE(selection.ok());
-    EXPECT_THAT(selection->lists.at("web"),
-                ::testing::ElementsAre(::testing::Field(&api::Instance::member, left)));
-    EXPECT_EQ(ErrorCode(selection->held), "RENDER_BELOW_MIN");
+constexpr char kWithoutBranch[] = "{{#services.web}}{{member}}{{/services.web}}";
+constexpr char kWithBranch[] =
+    "{{#services.web}}{{member}}{{/services.web}}{{^services.web}}none{{/services.web}}";
+
+api::Instance Unserved(api::Instance instance, const char* status) {
+  instance.status = status;
+  instance.served = false;
+  return instance;
+}
+
+// Renders one snapshot after another.
+class HeldFile {
+ public:
+  explicit HeldFile(const std::string& text, size_t min = 1)
+      : source_(*ServiceTemplate::Parse(text)), min_(min) {}
+
+  std::string After(const std::vector<api::Instance>& instances) {
+    const auto fate_of = [this](const api::Instance& one, bool) { return fates[one.member]; };
+    const auto selection = lists_.Select(source_.needs(), instances, {min_}, {.fate_of = fate_of});
+    held = selection.ok() ? selection->held : selection.status();
+    return selection.ok() ? *source_.Render(selection->lists, {}) : "unwritten";
+  }
+
+  std::map<std::string, InstanceFate> fates;  // by member
+  absl::Status held;
+
+ private:
+  const ServiceTemplate source_;
+  const size_t min_;
+  LastGoodLists lists_;
+};
+
+TEST(LastGoodLists, AHeldListDropsEvictedMembersWhateverTheTemplate) {
+  HeldFile file(kWithoutBranch, 2);
+  EXPECT_EQ(file.After({Web("a"), Web("b")}), "ab");
+  file.fates["a"] = InstanceFate::kEvicted;
+  EXPECT_EQ(file.After({}), "b");
+  EXPECT_EQ(ErrorCode(file.held), "RENDER_BELOW_MIN");
+  file.fates["b"] = InstanceFate::kEvicted;
+  EXPECT_EQ(file.After({}), "");
+}
+
+TEST(LastGoodLists, AFailureKeepsTheLastInstanceAndADrainDropsIt) {
+  HeldFile file(kWithBranch);
+  EXPECT_EQ(file.After({Web("a")}), "a");
+  EXPECT_EQ(file.After({Unserved(Web("a"), "failing")}), "a");
+  EXPECT_EQ(ErrorCode(file.held), "RENDER_BELOW_MIN");
+  EXPECT_EQ(file.After({Unserved(Web("a"), "draining")}), "none");
+  EXPECT_TRUE(file.held.ok());
+  EXPECT_EQ(file.After({Unserved(Web("a"), "failing")}), "none");
+  EXPECT_EQ(ErrorCode(file.held), "RENDER_BELOW_MIN");
+}
+
+TEST(LastGoodLists, AMissingInstanceStaysUntilItIsKnownToBeWithdrawn) {
+  HeldFile file(kWithBranch);
+  EXPECT_EQ(file.After({Web("a")}), "a");
+  EXPECT_EQ(file.After({}), "a");
+  file.fates["a"] = InstanceFate::kWithdrawn;
+  EXPECT_EQ(file.After({}), "none");
+}
+
+TEST(LastGoodLists, AnEditedInstanceLosesItsOldEntry) {
+  HeldFile moved(kWithBranch);
+  EXPECT_EQ(moved.After({Web("a")}), "a");
+  EXPECT_EQ(moved.After({Unserved(Web("a", "10.0.0.9"), "failing")}), "none");
+  HeldFile demoted(
+      "{{#services.db.main}}{{member}}{{/services.db.main}}"
+      "{{^services.db.main}}none{{/services.db.main}}");
+  EXPECT_EQ(demoted.After({Tagged("db", "a", {"main"})}), "a");
+  EXPECT_EQ(demoted.After({Tagged("db", "a", {"standby"})}), "none");
+}
+
+TEST(LastGoodLists, OnlyATemplateWithABranchGetsAnEmptyList) {
+  const std::string loop = "{{#services}}{{#instances}}{{member}}{{/instances}}";
+  const std::vector<api::Instance> drained = {Unserved(Web("a"), "draining")};
+  for (const auto& [text, branch] :
+       {std::pair<std::string, std::string>(kWithoutBranch, "{{^services.web}}"),
+        {loop + "{{/services}}", "{{^instances}}"}}) {
+    HeldFile file(text);
+    EXPECT_EQ(file.After({Web("a")}), "a");
+    EXPECT_EQ(file.After(drained), "a");
+    EXPECT_THAT(Describe(file.held), HasSubstr("has no " + branch + " section"));
+  }
+  HeldFile file(loop + "{{^instances}}none{{/instances}}{{/services}}");
+  EXPECT_EQ(file.After({Web("a")}), "a");
+  EXPECT_EQ(file.After(drained), "none");
+}
+
+TEST(LastGoodLists, ADrainedServiceNeedsNoEarlierList) {
+  const api::Instance drained = Unserved(Web("a"), "draining");
+  EXPECT_EQ(HeldFile(kWithBranch).After({drained}), "none");
+  EXPECT_EQ(HeldFile(kWithoutBranch).After({drained}), "unwritten");
+  EXPECT_EQ(HeldFile(kWithBranch).After({drained, Unserved(Web("b"), "failing")}), "unwritten");
+}
+
+TEST(LastGoodLists, ARollingDeployBelowTheMinimumKeepsEveryServedInstance) {
+  HeldFile file(kWithoutBranch, 3);
+  const api::Instance failed = Unserved(Web("c"), "failing");
+  EXPECT_EQ(file.After({Web("a"), Web("b"), Web("c")}), "abc");
+  EXPECT_EQ(file.After({Unserved(Web("a"), "draining"), Web("b"), failed}), "bc");
+  EXPECT_EQ(file.After({Web("a"), Unserved(Web("b"), "draining"), failed}), "ac");
+}
+
+class RemovalWatchTest : public ::testing::Test {
+ protected:
+  RemovalWatchTest() {
+    web_.member_state = "alive";
+    See("alive", "first", {web_});
+  }
+
+  void See(const char* state, const char* boot_id, const std::vector<api::Instance>& instances) {
+    watch_.OnMembers({{.name = "a", .state = state, .boot_id = boot_id}}, now_);
+    watch_.OnInstances(instances);
+  }
+  bool IsRemoved() const { return watch_.IsRemoved(web_, now_); }
+
+  api::Instance web_ = Web("a");
+  RemovalWatch watch_;
+  RemovalWatch::Clock::time_point now_;
+};
+
+TEST_F(RemovalWatchTest, ARunningProcessRemovesAnInstanceAtOnce) {
+  See("alive", "first", {});
+  EXPECT_TRUE(IsRemoved());
+}
+
+TEST_F(RemovalWatchTest, ANewProcessGetsTimeToOfferIt) {
+  See("alive", "second", {web_});  // the old process's instances are still shown
+  See("alive", "second", {});
+  EXPECT_FALSE(IsRemoved());
+  now_ += RemovalWatch::kStartTime;
+  EXPECT_TRUE(IsRemoved());
+}
+
+TEST_F(RemovalWatchTest, ANewProcessThatHasOfferedItRemovesItAtOnce) {
+  See("alive", "second", {});
+  See("alive", "second", {web_});
+  See("alive", "second", {});
+  EXPECT_TRUE(IsRemoved());
+}
+
+TEST_F(RemovalWatchTest, AMemberThatIsDownRemovesNothing) {
+  for (const char* state : {"dead", "left"}) {
+    See(state, "first", {});
+    now_ += RemovalWatch::kStartTime;
+    EXPECT_FALSE(IsRemoved());
   }
 }
 

@@ -316,8 +316,8 @@ void WarnIfNoneIsServed(Context& context, const std::string& service) {
         " are served now. Their members are unreachable, so their health is unknown");
   }
   context.Note("warning: no instance of " + service +
-               " is served now. Load balancers that keep their last list, as `sotto render` does "
-               "by default, can still send requests to this one");
+               " is served now. Load balancers that keep their last list can still send requests "
+               "to this one. So can a template of `sotto render` that cannot show an empty list");
 }
 
 void WarnIfApplicationStaysDrained(Context& context, const api::LocalInstance& instance) {
