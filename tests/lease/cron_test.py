@@ -56,7 +56,7 @@ class CronTest(NamespaceCase):
 
         self.assertIn("DAEMON_UNREACHABLE", self.on(2, *self.line(2, 0), code=4))
         self.system.cluster.kill(1)
-        self.assertIn("LOCK_NO_MAJORITY", self.on(0, *self.line(0, 0), code=75))
+        self.assertIn("LOCK_NO_MAJORITY", self.on(0, *self.line(0, ROUNDS), code=75))
 
 
 class SkippedRunTest(NamespaceCase):

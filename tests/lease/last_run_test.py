@@ -65,6 +65,11 @@ class LastRunTest(unittest.TestCase):
         self.expect(0, "a", lock="jo")
         self.assertEqual(self.cluster.run("a", "lock", "job", "--", "echo", "by hand"), "by hand\n")
 
+    def test_a_skipped_start_needs_no_lock(self):
+        self.expect(0, "b")
+        self.cluster.kill("a")
+        self.expect(SKIPPED, "b")
+
     def test_a_record_counts_for_half_a_period_in_both_directions(self):
         self.run_on_b()
         for offset_s, code in ((-50, SKIPPED), (1_500, SKIPPED), (-2_000, 1), (1_801, 1)):

@@ -52,9 +52,11 @@ class LockHolder {
 
   int Run() {
     const ScheduledRun scheduled{run_.candidate.name, run_.period, UnixMillis()};
+    // A host that will skip the job must not keep the lock from one that would run it.
+    if (ShouldSkip(scheduled)) return static_cast<int>(run_.exit_if_held);
     if (const std::optional<int> exit = Acquire()) return *exit;
     Instant hold_until = BootNow() + run_.hold_at_least;
-    if (IsScheduled() && HasAlreadyRun(candidate_.client(), scheduled, RecordReadTime())) {
+    if (ShouldSkip(scheduled)) {  // another run may have ended meanwhile
       candidate_.Release();
       return static_cast<int>(run_.exit_if_held);
     }
@@ -84,6 +86,10 @@ class LockHolder {
 
   bool IsScheduled() const { return run_.period > Duration(); }
   Duration RecordReadTime() const { return IsScheduled() ? run_.candidate.ttl() / 10 : Duration(); }
+
+  bool ShouldSkip(const ScheduledRun& scheduled) const {
+    return IsScheduled() && HasAlreadyRun(candidate_.client(), scheduled, RecordReadTime());
+  }
 
   // Returns how long the lock must be held, so that the next holder sees the record.
   Instant Record(const ScheduledRun& scheduled) {
