@@ -132,14 +132,19 @@ absl::StatusOr<LastGoodLists::Selection> LastGoodLists::Select(
     const bool is_drained = candidates.drained > 0 && candidates.known == 0;
     if (is_named && is_drained && missing_branch.empty()) lists_.try_emplace(name);
     if (const auto last = lists_.find(name); last != lists_.end()) {
+      const std::string lacks_branch =
+          absl::StrCat("the template has no ", missing_branch, " section for an empty list");
       HeldList list = HoldList(name, last->second, candidates.served, listed, evidence);
       if (list.instances.empty() && !list.withdrawn.empty() && !missing_branch.empty()) {
         list.instances = std::move(list.withdrawn);
-        shortage = absl::StrCat("keeps an instance that was drained or removed, because the ",
-                                "template has no ", missing_branch, " section for an empty list");
+        shortage = "keeps an instance that was drained or removed, because " + lacks_branch;
       }
       last->second = std::move(list.instances);
-      if (last->second.empty() && candidates.known == 0) continue;  // the operator wants that
+      if (last->second.empty() && !missing_branch.empty()) {
+        absl::StrAppend(&shortage, ", and ", lacks_branch);
+      } else if (last->second.empty() && candidates.known == 0) {
+        continue;  // the operator wants that
+      }
     } else {
       if (!is_named && candidates.served.empty()) continue;  // the file lacks no instance
       is_complete &= !is_named;

@@ -5,11 +5,15 @@
 namespace sotto::cli {
 namespace {
 
-constexpr size_t kOfferedIdsMax = 256;  // an application may use a new id for each instance
+constexpr size_t kRememberedIdsMax = 256;  // an application may use a new id for each instance
 
 bool IsServedByLivingMember(const api::Instance& instance) {
   return instance.served &&
          (instance.member_state == "alive" || instance.member_state == "suspect");
+}
+
+void RememberId(const std::string& id, std::set<std::string>& ids) {
+  if (ids.size() < kRememberedIdsMax) ids.insert(id);
 }
 
 }  // namespace
@@ -36,19 +40,21 @@ void RemovalWatch::OnInstances(const std::vector<api::Instance>& instances) {
   const auto before = std::exchange(served_, {});
   for (const api::Instance& instance : instances) {
     const auto process = processes_.find(instance.member);
-    if (!IsServedByLivingMember(instance) || process == processes_.end()) continue;
-    served_.emplace(instance.member, instance.id);
+    if (process == processes_.end()) continue;
     Process& owner = process->second;
-    if (!before.contains({instance.member, instance.id}) && owner.offered.size() < kOfferedIdsMax) {
-      owner.offered.insert(instance.id);
-    }
+    owner.expired.erase(instance.id);
+    if (instance.reason == "ttl_expired") RememberId(instance.id, owner.expired);
+    if (!IsServedByLivingMember(instance)) continue;
+    served_.emplace(instance.member, instance.id);
+    if (!before.contains({instance.member, instance.id})) RememberId(instance.id, owner.offered);
   }
 }
 
 bool RemovalWatch::IsRemoved(const api::Instance& instance, Clock::time_point now) const {
   const auto process = processes_.find(instance.member);
-  return process != processes_.end() && (process->second.offered.contains(instance.id) ||
-                                         now - process->second.first_seen >= kStartTime);
+  if (process == processes_.end() || process->second.expired.contains(instance.id)) return false;
+  return process->second.offered.contains(instance.id) ||
+         now - process->second.first_seen >= kStartTime;
 }
 
 }  // namespace sotto::cli

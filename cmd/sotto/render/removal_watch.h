@@ -1,4 +1,5 @@
-// Tells an instance that was removed from one that a starting member has not offered yet.
+// Tells an instance that was removed on purpose from one that expired, and from one that a starting
+// member has not offered yet.
 //
 // Threads: one at a time. Errors: none.
 #ifndef SOTTO_CMD_SOTTO_RENDER_REMOVAL_WATCH_H_
@@ -35,6 +36,8 @@ class RemovalWatch {
     std::string boot_id;
     Clock::time_point first_seen;
     std::set<std::string> offered{};  // the ids that began to be served under this process
+    // The ids whose TTL had expired when they were last listed. `remove_after` removes those.
+    std::set<std::string> expired{};
   };
 
   std::map<std::string, Process> processes_;              // of the living members

@@ -233,6 +233,7 @@ TEST(LastGoodLists, AHeldListDropsEvictedMembersWhateverTheTemplate) {
   EXPECT_EQ(ErrorCode(file.held), "RENDER_BELOW_MIN");
   file.fates["b"] = InstanceFate::kEvicted;
   EXPECT_EQ(file.After({}), "");
+  EXPECT_THAT(Describe(file.held), HasSubstr("has no {{^services.web}} section"));
 }
 
 TEST(LastGoodLists, AFailureKeepsTheLastInstanceAndADrainDropsIt) {
@@ -331,6 +332,17 @@ TEST_F(RemovalWatchTest, ANewProcessThatHasOfferedItRemovesItAtOnce) {
   See("alive", "second", {});
   See("alive", "second", {web_});
   See("alive", "second", {});
+  EXPECT_TRUE(IsRemoved());
+}
+
+TEST_F(RemovalWatchTest, ARemovalAfterAnExpiredTtlIsAFailure) {
+  api::Instance expired = Unserved(web_, "failing");
+  expired.reason = "ttl_expired";
+  See("alive", "first", {expired});
+  See("alive", "first", {});
+  EXPECT_FALSE(IsRemoved());
+  See("alive", "first", {web_});
+  See("alive", "first", {});
   EXPECT_TRUE(IsRemoved());
 }
 
