@@ -1,5 +1,7 @@
 #include "gossip/node/send_throttle.h"
 
+#include <algorithm>
+
 namespace sotto {
 
 bool SendThrottle::Admit(Instant now, const std::string& member, const Datagram& datagram) {
@@ -17,7 +19,8 @@ bool SendThrottle::Admit(Instant now, const std::string& member, const Datagram&
 
 void SendThrottle::NoteHeard(const std::string& member) {
   const auto allowance = allowances_.find(member);
-  if (allowance != allowances_.end()) allowance->second.credit = kCredit;
+  if (allowance == allowances_.end()) return;
+  allowance->second.credit = std::clamp(allowance->second.credit + 1, kCredit, kCreditMax);
 }
 
 }  // namespace sotto

@@ -18,8 +18,10 @@ namespace sotto {
 
 class SendThrottle {
  public:
-  // The datagrams that a member gets without a limit after each one of its own.
+  // The datagrams that a member gets without a limit after one of its own. Each further datagram
+  // from it adds one, so that a burst of requests gets all its replies.
   static constexpr int kCredit = 32;
+  static constexpr int kCreditMax = 512;
   static constexpr RateLimit kSilentRate = RateLimit::PerSecond(2, 10);
 
   struct Datagram {

@@ -34,6 +34,13 @@ TEST_F(SendThrottleTest, AVoterThatRepliesGetsAllRequests) {
   }
 }
 
+TEST_F(SendThrottleTest, ABurstOfRequestsGetsAllItsReplies) {
+  const SendThrottle::Datagram reply{.is_member_alive = true, .is_lease = true};
+  Offer(1, "a", reply);
+  for (int i = 0; i < 320; ++i) throttle_.NoteHeard("a");
+  EXPECT_EQ(Offer(320, "a", reply), 320);
+}
+
 TEST_F(SendThrottleTest, ASilentVoterIsLimitedBeforeItIsSuspected) {
   const SendThrottle::Datagram request{.is_member_alive = true, .is_lease = true};
   Offer(1'000, "a", request);
