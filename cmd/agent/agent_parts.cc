@@ -493,9 +493,10 @@ absl::Status AgentParts::Start(const AgentHost& host,
     if (next && reported) next(*reported, view);
   };
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
-  events->Subscribe();
+  // A minority that lasts from the previous process is no news, so it starts no handler.
   hosts->WatchMinority(config.gossip.protocol.show_dead,
                        std::bind_front(&Node::SetRosterMinority, node.get()));
+  events->Subscribe();
   queries->Register(CaRotator::kViewTopic,
                     [this](const std::string&, const std::string&) { return ViewDigest(*node); });
   protocol_loop->Release();

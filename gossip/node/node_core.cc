@@ -32,7 +32,7 @@ struct ActionRouter {
   void operator()(const SendStreamPing& action) const { parts.dialer.Perform(action); }
   void operator()(const SendStreamQuery& action) const { parts.query_streams.Perform(action); }
   void operator()(const EmitEvent& action) const {
-    parts.views.Enqueue(action.event);
+    parts.views.EnqueueProtocolEvent(action.event);
     parts.bus.driver().OnEvent(action.event);
   }
   void operator()(const MeasuredRtt& action) const { parts.rtt.Perform(action); }

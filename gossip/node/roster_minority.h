@@ -18,11 +18,18 @@ class RosterMinority {
 
   // `view` must be current. Returns the event to report, if the views' flag changes.
   std::optional<Event> Set(bool is_minority, const NodeView& view) {
+    if (view.standing.left) return std::nullopt;  // leaving does not end a minority
     is_set_ = is_minority;
+    if (view.standing.isolated) return std::nullopt;
     if (view.IsProtocolMinority() || view.standing.minority == is_minority) return std::nullopt;
     return EventAboutSelf(is_minority ? EventKind::kMinority : EventKind::kReconnected, view,
                           is_minority ? "most hosts from before this node's restart are dead"
                                       : "at least half of the known hosts are alive");
+  }
+
+  // Whether an event of the protocol would repeat or contradict the views' flag.
+  bool Hides(const Event& event) const {
+    return is_set_ && (event.kind == EventKind::kMinority || event.kind == EventKind::kReconnected);
   }
 
   // `view` must have the protocol's standing.

@@ -108,6 +108,11 @@ void ViewPublisher::Enqueue(WatchBody body) {
   is_outdated_ = true;
 }
 
+void ViewPublisher::EnqueueProtocolEvent(const Event& event) {
+  is_outdated_ = true;
+  if (!roster_minority_.Hides(event)) Enqueue(event);
+}
+
 void ViewPublisher::ScheduleFlush() {
   if (items_.empty() || is_flush_scheduled_ || context_.stopped()) return;
   if (SteadyNow() >= next_flush_) return Flush();

@@ -44,6 +44,7 @@ class ViewPublisher {
   size_t CountQueryHandlers() const { return watchers_.CountQueryHandlers(); }
   // Numbers an item and queues it until the next flush.
   void Enqueue(WatchBody body);
+  void EnqueueProtocolEvent(const Event& event);
   // Gives the queued items to the subscriptions, with a new view.
   void Flush();
   // Flushes now, or after a short delay if a view of many members was just built.

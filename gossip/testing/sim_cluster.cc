@@ -393,7 +393,7 @@ class SimCluster::Impl {
     for (const std::string& name : event.by) by += (by.empty() ? " by " : ", ") + name;
     Say(world_.name(node) + " hears: " + event.member + " " + std::string(ToString(event.kind)) +
         by);
-    Put(node, event);
+    if (!ears_[node].minority.Hides(event)) Put(node, event);
     bus_.OnEvent(node, event);
     UpdateMinority(node);
   }

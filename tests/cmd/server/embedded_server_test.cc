@@ -304,6 +304,7 @@ TEST_F(EmbeddedServer, ARestartKeepsTheMinority) {
   SOTTO_ASSERT_OK(lab_->Start(1));
   EXPECT_TRUE(Eventually([&] { return !node().View()->standing.minority; }, Seconds(60)));
   EXPECT_THAT(Get("/v1/status"), Not(HasSubstr("known members as dead")));
+  EXPECT_EQ(calls_, 1) << "the second restart repeated the event";
 }
 
 TEST_F(EmbeddedServer, OnlyAQueryThatNobodyHandlesGetsAnEmptyAnswer) {

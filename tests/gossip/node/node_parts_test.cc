@@ -307,6 +307,29 @@ TEST_F(NodePartTest, TheRostersMinorityChangesTheViewButNotTheProtocol) {
   EXPECT_EQ(words, (std::vector<std::string>{"snapshot 0", "minority", "reconnected"}));
 }
 
+TEST_F(NodePartTest, TheProtocolsEventsDoNotContradictTheRostersMinority) {
+  std::vector<std::string> words;
+  const auto queue = views_->Watch(DescribeItemsTo(&words), {});
+  views_->SetRosterMinority(true);
+  for (const EventKind kind : {EventKind::kMinority, EventKind::kReconnected}) {
+    views_->EnqueueProtocolEvent(EventAboutSelf(kind, *views_->View(), ""));
+  }
+  views_->SetRosterMinority(false);
+  RunLoop();
+  EXPECT_EQ(words, (std::vector<std::string>{"snapshot 0", "minority", "reconnected"}));
+}
+
+TEST(RosterMinorityTest, LeavingDoesNotEndIt) {
+  RosterMinority minority;
+  NodeView view = {};
+  view.standing.isolated = true;
+  minority.Set(true, view);
+  view.standing = {};
+  view.standing.left = view.standing.minority = view.is_minority_from_roster = true;
+  EXPECT_FALSE(minority.Set(false, view).has_value());
+  EXPECT_TRUE(minority.is_set());
+}
+
 TEST_F(NodePartTest, TheCoordinateIsSentOnlyOnAnAckWithRoomAndOncePerInterval) {
   RttEstimator rtt(*context_, 1);
   Packet ack;
