@@ -160,15 +160,11 @@ void InjectFault(World& world, bool changes_voters) {
 
 // An operator follows the advice of the errors. Returns the violation, or null.
 const char* Recover(World& world) {
-  // Over distant links, two rival changes need longer to finish one after the other.
-  const int busy_retries = world.has_distant_links() ? 4 : 1;
-  const auto name_voters = [&world, busy_retries](size_t host, bool is_reset) {
-    Outcome outcome = world.Await(host, NameVoters(world, is_reset)).outcome;
-    for (int retry = 0; retry < busy_retries && outcome == Outcome::kBusy; ++retry) {
-      world.RunFor(Duration::Seconds(4));  // an earlier change has waited for holders until now
-      outcome = world.Await(host, NameVoters(world, is_reset)).outcome;
-    }
-    return outcome;
+  const auto name_voters = [&world](size_t host, bool is_reset) {
+    const Outcome outcome = world.Await(host, NameVoters(world, is_reset)).outcome;
+    if (outcome != Outcome::kBusy) return outcome;
+    world.RunFor(Duration::Seconds(4));  // an earlier change has waited for holders until now
+    return world.Await(host, NameVoters(world, is_reset)).outcome;
   };
   if (name_voters(0, false) != Outcome::kOk && name_voters(1, true) != Outcome::kOk) {
     return "a reset fails without any fault";

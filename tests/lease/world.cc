@@ -92,10 +92,6 @@ void World::SetRoundTrip(size_t a, size_t b, Duration round_trip, Duration estim
   After(estimate_lag, [&link] { link.estimate = link.round_trip; });
 }
 
-bool World::has_distant_links() const {
-  return std::ranges::any_of(links_, [](const Link& link) { return link.round_trip > Duration(); });
-}
-
 uint64_t World::Do(size_t host, const Operation& operation, Callback callback) {
   Host& own = hosts_[host];
   if (!own.machine) return 0;

@@ -76,7 +76,6 @@ class World {
   void RunFor(Duration span);
 
   Instant now() const { return now_; }
-  bool has_distant_links() const;
   size_t size() const { return hosts_.size(); }
   Host& host(size_t index) { return hosts_[index]; }
   Network& network() { return network_; }
