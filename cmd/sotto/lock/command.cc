@@ -264,8 +264,8 @@ void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
           "hosts that are gone with `sotto forget` or `sotto evict`, or name them with --gone. "
           "Stop such a voter first: one that still runs behind a partition can keep granting "
           "locks. The new voters wait 60 s, until every earlier lease has expired.")
-      .Example("sotto lock voters reset gw-1 gw-4 gw-5 --token-floor 100000",
-               "Start again with tokens above 100000")
+      .Example("sotto lock voters reset gw-1 gw-4 gw-5 --token-floor 31536000",
+               "Start again with tokens above 31536000")
       .Words("MEMBER", &flags->voters, 1, 64, "A voter; name 1, 3 or 5")
       .Number("--token-floor", &flags->token_floor, 0, lease::kTokenFloorMax, "N",
               "A number above every fencing token used so far (required)")
