@@ -12,10 +12,13 @@
 namespace sotto {
 namespace {
 
+bool IsLive(const MemberInfo& member) {
+  return member.state == MemberState::kAlive || member.state == MemberState::kSuspect;
+}
+
 // COMPAT(0.9.0): a member that is known only from an accusation has announced no capabilities.
 bool IsLiveWithoutClock(const MemberInfo& member) {
-  return (member.state == MemberState::kAlive || member.state == MemberState::kSuspect) &&
-         !member.claims->addresses.empty() &&
+  return IsLive(member) && !member.claims->addresses.empty() &&
          (member.claims->capabilities & kCapabilityClockTokens) == 0;
 }
 
@@ -36,7 +39,7 @@ std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease
     peers.push_back(
         {member.name, has_left,
          member.state == MemberState::kForgotten || (is_down && is_evicted(member.name)),
-         IsLimitedMember(*view, member), IsLiveWithoutClock(member)});
+         IsLimitedMember(*view, member), IsLiveWithoutClock(member), IsLive(member)});
   }
   for (const std::string& name : unlisted) {
     if (is_evicted(name)) peers.push_back({.name = name, .is_forgotten = true});
@@ -63,6 +66,9 @@ class VoterEngine final : public LeaseEngine {
   void Begin(Instant now, std::optional<GroupRule> own_rule, bool is_evicted) override {
     machine_.set_own_rule(std::move(own_rule));
     machine_.At(now).set_evicted(is_evicted);
+    // Hints and ephemeral peers are not contacts. A node announces itself after it has tried them.
+    const std::shared_ptr<const NodeView> view = host_.view();
+    machine_.set_has_reached_cluster(HasReachedCluster(*view) && view->standing.announced);
   }
   void Acquire(uint64_t operation, const lease::Grant& wanted, Duration wait,
                uint32_t priority) override {

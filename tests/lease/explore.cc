@@ -13,6 +13,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <deque>
+#include <map>
 #include <span>
 
 #include "tests/lease/world.h"
@@ -107,6 +108,48 @@ World::Operation NameVoters(World& world, bool is_reset) {
   return [change](Machine& m, uint64_t op) { m.changer().Begin(op, change); };
 }
 
+// The voter changes that operators start while the faults last.
+class EarlierChanges {
+ public:
+  explicit EarlierChanges(World& world) : world_(world) {}
+
+  void Begin(size_t host, bool is_reset) {
+    const uint64_t operation =
+        world_.Do(host, NameVoters(world_, is_reset), [this](const Result& result) {
+          running_.erase(result.operation);
+          if (are_faults_over_ && result.outcome == Outcome::kBusy) {
+            world_.Fail("rival changes block each other without any fault");
+          }
+        });
+    running_[operation] = {host, world_.now() + kCommandTimeout};
+  }
+
+  // Rivals finish one after the other, and their hosts refuse further changes until then.
+  void AwaitResults() {
+    are_faults_over_ = true;
+    for (const auto& [operation, change] : std::map(running_)) {
+      // A crash ends a change without a result, and removes its callback.
+      while (running_.contains(operation) &&
+             world_.host(change.host).callbacks.contains(operation)) {
+        if (world_.now() >= change.deadline) return world_.Fail("a change outlasts its command");
+        world_.RunFor(Duration::Millis(100));
+      }
+    }
+  }
+
+ private:
+  static constexpr Duration kCommandTimeout = Duration::Seconds(150);  // of `sotto lock voters set`
+
+  struct Change {
+    size_t host = 0;
+    Instant deadline;
+  };
+
+  World& world_;
+  std::map<uint64_t, Change> running_;  // by operation
+  bool are_faults_over_ = false;
+};
+
 // Without any marker, a cluster cannot be told from a new one, so the last marker is kept.
 void LoseDisk(World& world, size_t host) {
   bool is_last_marker = true;
@@ -116,7 +159,7 @@ void LoseDisk(World& world, size_t host) {
   world.LoseDisk(host, is_last_marker || world.rng().Chance(1, 2));
 }
 
-void InjectFault(World& world, bool changes_voters) {
+void InjectFault(World& world, EarlierChanges& changes, bool changes_voters) {
   Rng& rng = world.rng();
   World::Network& network = world.network();
   const size_t host = rng.Below(kHosts);
@@ -152,8 +195,8 @@ void InjectFault(World& world, bool changes_voters) {
     world.After(Millis(rng, 2'000), [&world, host] { world.host(host).disk_delay = {}; });
   } else if (changes_voters) {
     const bool is_reset = rng.Chance(1, 20);
-    world.Do(host, NameVoters(world, is_reset));
-    if (rng.Chance(1, 2)) world.Do(rng.Below(kHosts), NameVoters(world, false));
+    changes.Begin(host, is_reset);
+    if (rng.Chance(1, 2)) changes.Begin(rng.Below(kHosts), false);
   }
   world.After(Millis(rng, rng.Chance(1, 4) ? 3'000 : 20), [&world, host] { world.Start(host); });
 }
@@ -175,10 +218,11 @@ const char* Recover(World& world) {
   return result.outcome == Outcome::kOk ? nullptr : "the lease stays unavailable";
 }
 
-void ExpectRecovery(World& world) {
+void ExpectRecovery(World& world, EarlierChanges& changes) {
   world.RunFor(Duration::Seconds(2));  // faults that are scheduled
   world.network() = {};
   world.RunFor(Duration::Seconds(4));  // delayed datagrams can still arrive during the recovery
+  changes.AwaitResults();
   bool is_list_lost = true;
   for (size_t host = 0; host < kHosts; ++host) {
     if (world.host(host).disk.list.exists()) is_list_lost = false;
@@ -220,8 +264,9 @@ void RunFaults(World& world, Duration calm) {
     world.host(host).clock_per_mille = rng.Chance(1, 2) ? 990 : 1'010;
     if (host < 3) clients.emplace_back(world, host, longest_work).Tick();
   }
+  EarlierChanges changes(world);
   for (size_t host = 0; host < 2; ++host) {  // rival first lists
-    world.After(Millis(rng, 20), [&world, host] { world.Do(host, NameVoters(world, false)); });
+    world.After(Millis(rng, 20), [&changes, host] { changes.Begin(host, false); });
   }
   world.RunFor(calm);
   HoldOtherNames(world, rng.Chance(1, 3) ? kWaitNamesMax + 1 : rng.Below(2));
@@ -233,11 +278,11 @@ void RunFaults(World& world, Duration calm) {
   const bool has_clocks = rng.Chance(1, 2);
   for (int i = 0; i < 40 && world.violation().empty(); ++i) {
     if (has_clocks) ChangeClockOrRelease(world);
-    InjectFault(world, changes_voters);
+    InjectFault(world, changes, changes_voters);
     world.RunFor(Millis(rng, 1'000));
   }
   for (Client& client : clients) client.Stop();
-  ExpectRecovery(world);
+  ExpectRecovery(world, changes);
 }
 
 void RunOnce(World& world) { RunFaults(world, Duration::Seconds(2)); }
@@ -410,6 +455,10 @@ void RunRestorations(World& world) {
 
 void ExpectTokenFromClock(World& world) {
   const size_t host = world.rng().Below(kHosts);
+  if (world.rng().Chance(1, 2)) {  // it has just booted, and knows no other clock
+    world.Crash(host);
+    world.Start(host);
+  }
   const Result result = world.Await(
       host, [](Machine& m, uint64_t op) { m.holder().Acquire(op, kLease, kTtlMin, kTtlMax); });
   const int64_t today = kToday + (world.now() - Instant()).seconds();
@@ -424,15 +473,11 @@ void RunRebuilds(World& world) {
   Rng& rng = world.rng();
   for (size_t host = 0; host < kHosts; ++host) world.SetTimeOfDay(host, kToday);
   const int64_t wrong_time = DrawWrongTime(rng);
-  const bool is_behind = wrong_time > 0 && wrong_time < kToday;
   world.SetTimeOfDay(rng.Below(kHosts), wrong_time);
-  // A holder hears only two clocks from a sole voter, and takes the one that is behind.
   std::vector<std::string> voters = {"a", "b", "c", "d", "e"};
-  voters.resize(is_behind ? 3 + 2 * rng.Below(2) : 1 + 2 * rng.Below(3));
+  voters.resize(1 + 2 * rng.Below(3));
   for (int life = 0; life < 3; ++life) {
     world.Await(0, [&](Machine& m, uint64_t op) { m.changer().Begin(op, {voters}); });
-    // A sole voter gets a second clock from the polls, and other voters get a third.
-    if (is_behind || voters.size() == 1) world.RunFor(Duration::Seconds(2));
     ExpectTokenFromClock(world);
     std::vector<StoredState> disks(kHosts);
     if (rng.Chance(1, 2)) {  // snapshots instead of empty disks

@@ -53,6 +53,7 @@ MUTATIONS = {
     "a new list has no floor": ("voter.cc", "std::max(state_.floor, list.floor)", "state_.floor"),
     "tokens ignore the clock": ("holder.cc", "clock_.LowestToken(voter_.list())", "uint64_t{0}"),
     "the fastest clock counts": ("token_clock.cc", "(tokens.size() - 1) / 2", "tokens.size() - 1"),
+    "nobody asks for more clocks": ("holder.cc", "if (members.empty()) return", "return"),
     "Paxos ignores what was accepted": ("list_changer.cc", "if (accepted_) next_ = *accepted_;",
                                         ""),
 }

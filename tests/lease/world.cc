@@ -46,7 +46,8 @@ void World::Start(size_t host) {
         others.push_back(
             {.name = hosts_[i].name,
              .is_forgotten = network_.forgotten.contains(i),
-             .is_live_without_clock = hosts_[i].is_previous_release && hosts_[i].machine});
+             .is_live_without_clock = hosts_[i].is_previous_release && hosts_[i].machine,
+             .is_live = hosts_[i].machine != nullptr});
       }
     }
     return others;

@@ -14,6 +14,9 @@ constexpr Duration kReleaseLength = Duration::Millis(300);
 // `sotto lock` waits 2 s for the result of a renewal or a release.
 constexpr Duration kResultWithin = Duration::Millis(1'800);
 constexpr Duration kCollisionTimeout = Duration::Millis(200);
+constexpr Duration kClockWait = Duration::Millis(300);
+constexpr Duration kClockWaitMax = Duration::Seconds(1);
+constexpr Duration kJoinPollInterval = Duration::Millis(20);
 constexpr Duration kPollInterval = Duration::Seconds(1);
 constexpr Duration kJitter = Duration::Millis(40);  // keeps waiters from splitting the votes
 constexpr Duration kSplitVoteRetries = Duration::Millis(1'500);  // beyond the caller's wait
@@ -108,6 +111,7 @@ void Holder::Attempt(Session& session) {
   const ListRank granted = session.grant.rank;
   if (!session.is_held && !list.voters.empty()) {
     session.grant.token = 0;
+    session.has_asked_clocks = IsAskingForClocks(session);
     if (session.withdrawal) SendToVoters(*session.withdrawal, Kind::kRelease);  // it may be lost
     return Ask(session, Kind::kQuery, list);
   }
@@ -140,6 +144,21 @@ void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
                        .priority = priority,
                        .user = grant.user},
                       list.Names(), RoundLength(kind, grant.ttl, ctx_.Farthest(list.Names())));
+}
+
+// Pauses the attempt until enough clocks are known, or for a limited time. Any member answers a
+// status poll with its clock. Returns false if there is no need, or nobody to ask.
+bool Holder::AskForClocks(Session& session) {
+  const std::vector<std::string> members = clock_.MembersToAsk(voter_.list());
+  if (members.empty()) return false;
+  session.is_backing_off = true;
+  session.round.Begin(ctx_, {.kind = Kind::kStatus, .rank = voter_.list().rank}, members,
+                      std::min(ReplyWait(kClockWait, ctx_.Farthest(members)), kClockWaitMax));
+  return true;
+}
+
+bool Holder::IsAskingForClocks(const Session& session) {
+  return session.round.request().kind == Kind::kStatus;
 }
 
 void Holder::Backoff(Session& session, Duration length) {
@@ -209,6 +228,8 @@ void Holder::OnMajority(Session& session) {
         // The rival must hear of the release, query the voters, and send its request.
         return Backoff(session, kHeadStart + ReplyWait({}, session.rival_round_trip, 2));
       }
+      if (clock_.AwaitsJoin()) return Backoff(session, kJoinPollInterval);
+      if (!session.has_asked_clocks && AskForClocks(session)) return;
       // A new holder ID, so that the release of an earlier attempt cannot free this one.
       grant.holder = ctx_.NewId();
       grant.token = std::max(grant.token + 1, clock_.LowestToken(voter_.list()));
@@ -340,7 +361,7 @@ void Holder::OnFreed(const std::string& name) {
   for (auto& [operation, session] : sessions_) {
     if (session.is_held || session.grant.name != name) continue;
     session.was_freed = session.round.request().kind == Kind::kQuery;
-    if (!session.is_backing_off || session.has_deferred) continue;
+    if (!session.is_backing_off || session.has_deferred || IsAskingForClocks(session)) continue;
     session.round.set_end(
         std::min(session.round.end(), ctx_.now + ctx_.rng.Between(Duration(), kJitter)));
   }
@@ -358,6 +379,9 @@ void Holder::OnTime() {
   late_renewals_.DropExpired(ctx_.now);
   for (auto& [operation, session] : sessions_) {
     if (session.is_done || LoseIfLate(session)) continue;
+    if (IsAskingForClocks(session) && clock_.MembersToAsk(voter_.list()).empty()) {
+      session.round.set_end(ctx_.now);
+    }
     if (ctx_.now < session.round.end()) {
       session.round.ResendIfDue(ctx_);
     } else if (session.is_backing_off) {

@@ -58,16 +58,19 @@ class Holder {
     std::optional<Message> withdrawal;  // of the last such round
     std::map<std::string, std::pair<std::string, uint64_t>> reported;  // member and token, by voter
     uint32_t priority = 0;
-    uint32_t rival_priority = 0;  // the highest in this round's replies
-    Duration rival_round_trip;    // the longest between a voter and its preferred waiter
-    bool is_queued = false;       // the last attempt found the lease held
-    bool has_deferred = false;    // to a rival that should go first
-    bool was_freed = false;       // a voter has reported a release since this query began
+    uint32_t rival_priority = 0;    // the highest in this round's replies
+    Duration rival_round_trip;      // the longest between a voter and its preferred waiter
+    bool is_queued = false;         // the last attempt found the lease held
+    bool has_deferred = false;      // to a rival that should go first
+    bool was_freed = false;         // a voter has reported a release since this query began
+    bool has_asked_clocks = false;  // just before this query
   };
 
   Session* Add(uint64_t operation, const Grant& grant);
   void Attempt(Session& session);
   void Ask(Session& session, Kind kind, const VoterList& list);
+  bool AskForClocks(Session& session);
+  static bool IsAskingForClocks(const Session& session);
   void Backoff(Session& session, Duration length);
   void OnVote(Session& session, const std::string& from, const Message& reply);
   void OnMajority(Session& session);

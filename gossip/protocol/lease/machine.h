@@ -58,6 +58,8 @@ class Machine {
   }
   // Without this, tokens only count up.
   void set_time_of_day(std::function<int64_t()> unix_ms) { ctx_.unix_ms = std::move(unix_ms); }
+  // False while the host is still looking for the other members after its start.
+  void set_has_reached_cluster(bool has_reached) { clock_.set_has_reached_cluster(has_reached); }
   void OnStored(bool ok) { voter_.OnStored(ok); }
   // An evicted host exchanges no messages, not even with itself. It neither votes nor renews.
   void set_evicted(bool is_evicted) { is_evicted_ = is_evicted; }

@@ -11,7 +11,9 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "gossip/base/time.h"
 #include "gossip/protocol/lease/round.h"
@@ -33,6 +35,12 @@ class TokenClock {
   void OnMessage(const std::string& from, const Message& message);
   // The lowest token for a new grant. Zero until most voters of the list have sent their clocks.
   uint64_t LowestToken(const VoterList& list) const;
+  // Live members whose clocks are unknown, while one wrong clock could decide LowestToken. That is
+  // so if this host knows only its own clock, or two clocks that disagree.
+  std::vector<std::string> MembersToAsk(const VoterList& list) const;
+  // A host that has just started knows no members to ask. It waits briefly for its join.
+  void set_has_reached_cluster(bool has_reached);
+  bool AwaitsJoin() const;
 
  private:
   struct Reading {
@@ -41,10 +49,13 @@ class TokenClock {
   };
 
   bool IsRecent(const Reading& reading) const;
+  int64_t UnixMsNow(const Reading& reading) const;
+  bool IsInDoubt() const;
   bool HasVoterWithoutClock(const VoterList& list) const;
 
   const Context& ctx_;
   std::map<std::string, Reading> readings_;  // of the other members
+  std::optional<Instant> awaits_join_until_;
 };
 
 }  // namespace sotto::lease

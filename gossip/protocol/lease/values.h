@@ -233,6 +233,7 @@ struct Peer {
   bool is_forgotten = false;           // by `sotto forget` or an eviction
   bool is_limited = false;             // its copy of the voter list does not count
   bool is_live_without_clock = false;  // COMPAT(0.9.0): it lacks kCapabilityClockTokens
+  bool is_live = false;                // alive or suspect
 };
 
 struct VoterStatus {

@@ -201,7 +201,8 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
   if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
   if (ExceedsApplicationLimit(request)) return Verdict::kFull;
   if (!has_room || IsRoomReserved(request)) return Verdict::kFull;
-  if (request.unix_ms == 0) {  // COMPAT(0.9.0): that holder only adds 1 to the highest reply
+  // COMPAT(0.9.0): that holder only adds 1 to the highest reply, and asks for no further clocks.
+  if (request.unix_ms == 0 && clock_.MembersToAsk(list()).empty()) {
     reply->token = std::max(reply->token + 1, clock_.LowestToken(list())) - 1;
   }
   if (reply->priority > 0) {  // the sender derives that waiter's head start from this

@@ -767,13 +767,94 @@ TEST_F(LeaseMachineTest, AClockThatIsAheadIsIgnoredWhileAVoterIsDown) {
   EXPECT_EQ(Acquire(1, "b").grant.token, 1'000U);
 }
 
+TEST_F(LeaseMachineTest, ASoleVoterAsksForOtherClocksAfterItsStart) {
+  SetAllClocks(1'000);
+  ASSERT_EQ(Name(0, {"a"}).outcome, Outcome::kOk);
+  for (const int64_t wrong_time : {2'000'000'000, 500, -5}) {
+    world_.Crash(0);
+    world_.SetTimeOfDay(0, wrong_time);
+    world_.Start(0);
+    EXPECT_EQ(Acquire(0, std::to_string(wrong_time)).grant.token, 1'000U);
+  }
+}
+
+TEST_F(LeaseMachineTest, ASoleVoterWaitsForItsJoinOnlyJustAfterItsStart) {
+  SetAllClocks(1'000);
+  ASSERT_EQ(Name(0, {"a"}).outcome, Outcome::kOk);
+  const auto restart_alone = [this](int64_t time_of_day) {
+    world_.Crash(0);
+    world_.Isolate(0);
+    world_.network().groups[0] = 1;
+    world_.SetTimeOfDay(0, time_of_day);
+    world_.Start(0);
+    world_.Do(0, [](Machine& m, uint64_t) { m.set_has_reached_cluster(false); });
+  };
+  restart_alone(2'000'000'000);
+  world_.After(kSecond / 2, [this] {
+    world_.network() = {};
+    world_.Do(0, [](Machine& m, uint64_t) { m.set_has_reached_cluster(true); });
+  });
+  EXPECT_EQ(Acquire(0, "joined").grant.token, 1'000U);
+
+  restart_alone(5'000);
+  EXPECT_EQ(Acquire(0, "alone").grant.token, 5'002U);
+  world_.Do(0, [](Machine& m, uint64_t) { m.set_has_reached_cluster(false); });
+  EXPECT_EQ(Acquire(0, "later").grant.token, 5'002U);
+}
+
+TEST_F(LeaseMachineTest, AThirdClockDecidesBetweenTwoThatDisagree) {
+  SetAllClocks(10'000);
+  world_.SetTimeOfDay(1, 6'400);
+  NameThree();
+  world_.Crash(2);
+  world_.Crash(0);
+  world_.Start(0);
+  EXPECT_EQ(Acquire(0).grant.token, 10'000U);
+}
+
+TEST_F(LeaseMachineTest, SilentMembersDelayAGrantOnlyBriefly) {
+  SetAllClocks(1'000);
+  ASSERT_EQ(Name(0, {"a"}).outcome, Outcome::kOk);
+  world_.Isolate(0);
+  world_.RunFor(kSecond * 40);
+  const Instant start = world_.now();
+  EXPECT_EQ(Acquire(0).grant.token, 1'040U);
+  EXPECT_LT(world_.now() - start, kSecond / 2);
+}
+
+TEST_F(LeaseMachineTest, NoGrantWaitsForDeadMembersOrBeyondTwoClocksThatAgree) {
+  SetAllClocks(1'000);
+  ASSERT_EQ(Name(0, {"a"}).outcome, Outcome::kOk);
+  for (size_t host = 2; host < world_.size(); ++host) world_.Isolate(host);
+  Instant start = world_.now();
+  EXPECT_EQ(Acquire(1, "agreed").grant.token, 1'000U);
+  EXPECT_LT(world_.now() - start, kSecond / 50);
+  for (size_t host = 1; host < world_.size(); ++host) world_.Crash(host);
+  world_.RunFor(kSecond * 40);
+  start = world_.now();
+  EXPECT_EQ(Acquire(0, "alone").grant.token, 1'040U);
+  EXPECT_LT(world_.now() - start, kSecond / 50);
+}
+
 TEST_F(LeaseMachineTest, NoClockTakesATokenBeyond31Bits) {
   SetAllClocks(int64_t{1} << 31);
   NameThree();
   EXPECT_EQ(Acquire(3).grant.token, 1U);
 }
 
-// COMPAT(0.9.0): the next two tests.
+// COMPAT(0.9.0): the next three tests.
+TEST_F(LeaseMachineTest, ASoleVoterGivesNoUnconfirmedTimeToAHolderOfThePreviousRelease) {
+  SetAllClocks(1'000);
+  world_.host(4).is_previous_release = true;
+  ASSERT_EQ(Name(0, {"a"}).outcome, Outcome::kOk);
+  world_.RunFor(kSecond / 2);
+  ASSERT_EQ(Acquire(4).grant.token, 1'000U);
+  world_.Crash(0);
+  world_.SetTimeOfDay(0, 2'000'000'000);
+  world_.Start(0);
+  EXPECT_EQ(Acquire(4, "other").grant.token, 1U);
+}
+
 TEST_F(LeaseMachineTest, OnlyALiveVoterOfThePreviousReleaseKeepsTokensCounting) {
   SetAllClocks(1'000);
   world_.host(2).is_previous_release = world_.host(4).is_previous_release = true;
