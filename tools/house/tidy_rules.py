@@ -5,7 +5,7 @@
 import os
 import re
 
-from house import doc_links, message_searches, review_guide
+from house import doc_links, message_searches, python_client, review_guide
 
 LINE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -120,7 +120,8 @@ def _code_lines(path, text):
             yield number, "work left undone: do it, or open an issue"
     if text and not text.endswith("\n"):
         yield text.count("\n") + 1, "no newline at the end of the file"
-    if text.count("\n") > FILE_LINES_MAX:
+    # The sources of the generated Python client are measured instead.
+    if text.count("\n") > FILE_LINES_MAX and path != python_client.OUTPUT:
         yield 1, f"{text.count(chr(10))} lines; split it (at most {FILE_LINES_MAX})"
 
 

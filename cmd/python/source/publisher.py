@@ -1,0 +1,171 @@
+"""The queueing publisher, and what happens to it at a fork or an exit."""
+
+import atexit
+import contextlib
+import itertools
+import math
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import Any, cast
+
+from .batches import _MESSAGE_BYTES_MAX, _batches, _check_size, _checked_topic
+from .connection import _retry
+from .results import SottoError
+
+_RESTARTING = ("DAEMON_UNREACHABLE", "API_BUSY")  # the request had no effect
+_EXIT_WAIT_MIN_S = 1.0  # lets a publisher without patience reach a healthy sottod
+_OPEN_PUBLISHERS: set["Publisher"] = set()
+
+
+class Publisher(contextlib.AbstractContextManager["Publisher"]):
+    """What Client.publisher() returns. One thread sends its queue in order and in batches."""
+
+    def __init__(self, post: Callable[[str, bytes], None], topic: str, patience: float) -> None:
+        self._post, self._topic, self._patience, self._is_closed = post, topic, patience, False
+        self._conditions: dict[int, threading.Condition] = {}  # by process: fork() copies a lock
+        self._start()
+        _OPEN_PUBLISHERS.add(self)
+
+    def _start(self) -> None:
+        self._queue: list[Any] = []  # payloads for the default topic, and (topic, payload) pairs
+        self._room = _MESSAGE_BYTES_MAX  # approximate, because publish() takes no lock
+        self._is_sending = False  # the thread will look at the queue again, and nothing has failed
+        self._taken = self._finished = 0.0  # counts of messages
+        self._error: SottoError | None = None
+        self._changed = self._conditions.setdefault(os.getpid(), threading.Condition())
+        threading.Thread(target=self._run, args=(self._changed, os.getpid()), daemon=True).start()
+        self._pid = os.getpid()
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def publish(self, payload: str | bytes, topic: str | None = None) -> None:
+        """Queues a message of up to 1 MiB, even if it then raises an earlier message's error."""
+        if type(payload) is not bytes:  # the formatting copies a buffer that the caller may reuse
+            payload = payload.encode() if isinstance(payload, str) else b"%b" % payload
+        message = payload if topic is None and self._topic else (_checked_topic(topic), payload)
+        self._room -= len(payload) + (256 if topic else 16)  # a topic may need its own request
+        if self._room < 0 or not self._is_sending:
+            _check_size(payload)
+            self._check_open()
+            with self._conditions.setdefault(os.getpid(), threading.Condition()):
+                if os.getpid() != self._pid:
+                    self._start()
+                self._changed.wait_for(
+                    lambda: self._room >= 0 or not self._queue or self._is_closed)
+        self._queue.append(message)
+        if not self._is_sending:
+            with self._changed:
+                self._check_open()
+                self._is_sending = bool(self._queue)
+                self._changed.notify_all()
+                self._raise_error()
+
+    def flush(self) -> None:
+        """Waits until sottod has accepted the messages that were queued before the call."""
+        self._flush(None, and_close=False)
+
+    def close(self) -> None:
+        """Flushes the queue and ends the thread. This also happens when Python exits normally."""
+        _OPEN_PUBLISHERS.discard(self)
+        self._flush(None, and_close=True)
+
+    def _flush(self, timeout: float | None, and_close: bool) -> None:
+        self._is_closed |= and_close
+        if os.getpid() == self._pid:
+            with self._changed:
+                self._is_sending = False
+                queued = self._taken + len(self._queue)
+                self._changed.notify_all()
+                if not self._changed.wait_for(lambda: self._finished >= queued, timeout):
+                    raise SottoError("DAEMON_TIMEOUT", "sottod did not accept them in time")
+                self._raise_error()
+
+    def _raise_error(self) -> None:
+        error, self._error = self._error, None
+        if error is not None:
+            error.add_note("This error is about messages that were queued earlier.")
+            raise error
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise ValueError("this publisher is closed")
+
+    def _take(self) -> list[Any]:
+        taken = self._queue[:]
+        del self._queue[:len(taken)]
+        self._taken, self._room = self._taken + len(taken), _MESSAGE_BYTES_MAX
+        return taken
+
+    def _run(self, changed: threading.Condition, pid: int) -> None:
+        while os.getpid() == pid:  # with gevent, a child inherits this thread
+            with changed:
+                self._is_sending, self._finished = False, self._taken
+                changed.notify_all()
+                changed.wait_for(lambda: self._queue or self._is_closed)
+                if os.getpid() != pid:
+                    return
+                self._is_sending = not (self._error or self._is_closed)
+                changed.notify_all()
+                if not (messages := self._take()):
+                    self._finished = math.inf  # it is closed, so no flush may wait any more
+                    return
+            for topic, batch in self._split(messages):
+                try:
+                    if os.getpid() == pid:
+                        _retry(lambda: self._post(topic, batch), _RESTARTING, self._patience)
+                except SottoError as error:
+                    if os.getpid() != pid:
+                        return
+                    with changed:
+                        self._error, self._is_sending = error, False
+                        if error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
+                            self._take()  # sottod hangs or stays down, so drop the whole queue
+                            break
+
+    def _split(self, messages: list[Any]) -> Iterator[tuple[str, bytes]]:
+        for kind, run in itertools.groupby(messages, type):
+            if kind is tuple:
+                for topic, pairs in itertools.groupby(run, lambda pair: cast(str, pair[0])):
+                    yield from ((topic, batch) for batch in _batches(data for _, data in pairs))
+            else:
+                yield from ((self._topic, batch) for batch in _batches(run))
+
+
+def _after_fork() -> None:
+    for publisher in _OPEN_PUBLISHERS:
+        publisher._is_sending = False  # the next publish() notices the new process
+
+
+def _flush_at_exit(is_final: bool = True) -> None:
+    started = time.monotonic()  # the publishers send in parallel, so their waits do not add up
+    for publisher in list(_OPEN_PUBLISHERS):
+        limit = min(max(publisher._patience, _EXIT_WAIT_MIN_S), threading.TIMEOUT_MAX / 2)
+        try:
+            publisher._flush(started + limit - time.monotonic(), and_close=is_final)
+        except SottoError as error:
+            _OPEN_PUBLISHERS.discard(publisher)
+            print(f"sotto_client: queued messages may be lost: {error}", file=sys.stderr)
+
+
+def _flush_multiprocessing_child(after: threading.Thread | None = None) -> None:
+    """Such a child may skip atexit. It does wait for its threads, which may still publish."""
+    if (module := sys.modules.get("multiprocessing")) is None or module.parent_process() is None:
+        return
+    if after is not None:
+        after.join()  # not on the main thread, whose later exit hooks may have to end it
+    for other in set(threading.enumerate()) - {threading.main_thread()}:
+        if other.is_alive() and not other.daemon and other.name != "sotto-exit":
+            return threading.Thread(target=_flush_multiprocessing_child, args=(other,),
+                                    name="sotto-exit", daemon=False).start()
+    _flush_at_exit(is_final=False)
+
+
+os.register_at_fork(after_in_child=_after_fork)
+atexit.register(_flush_at_exit)
+# No public hook runs in every such child. concurrent.futures uses this one too.
+with contextlib.suppress(AttributeError, RuntimeError):
+    getattr(threading, "_register_atexit")(_flush_multiprocessing_child)
