@@ -46,6 +46,7 @@ enum class Style : uint8_t {
   kListStream,   // server-sent events: the response as `snapshot`, again after each change
   kRawBody,      // the request is in the URL, and the body has any bytes
   kTopicStream,  // the frames of topics/frames.h
+  kHeldStream,   // server-sent events: the response as `open`, then only comments
 };
 
 struct Route {
@@ -64,7 +65,7 @@ struct Route {
   bool IsStream() const {
     return style == Style::kEventStream || style == Style::kQueryStream ||
            style == Style::kStateStream || style == Style::kListStream ||
-           style == Style::kTopicStream;
+           style == Style::kTopicStream || style == Style::kHeldStream;
   }
   // The path without "{name}".
   std::string_view Prefix() const { return path.substr(0, path.find('{')); }
@@ -137,6 +138,17 @@ inline constexpr TypedRoute<PublishRequest, Published> kPostTopic(
 inline constexpr TypedRoute<SubscribeRequest, EmptyRequest> kGetTopic(
     {"GET", "/v1/topics/{name}", Permission::kApp, Pool::kInline, "", "Subscribe to a topic",
      Style::kTopicStream});
+inline constexpr TypedRoute<OpenPublisherRequest, PublisherId> kPostPublisher(
+    {"POST", "/v1/publishers", Permission::kApp, Pool::kInline, "sotto.publisher/1",
+     "Open a publisher. If this connection ends before the publisher is closed, subscribers get a "
+     "gap",
+     Style::kHeldStream});
+inline constexpr TypedRoute<PublisherId, PublisherId> kPostPublisherClose(
+    {"POST", "/v1/publishers/close", Permission::kApp, Pool::kInline, "sotto.publisher/1",
+     "Close a publisher that has published everything"});
+inline constexpr TypedRoute<EmptyRequest, EmptyRequest> kPostFinish(
+    {"POST", "/v1/publishers/finish", Permission::kApp, Pool::kInline, "sotto.finished/1",
+     "Promise that this node has published everything, so that its leave causes no gap"});
 inline constexpr TypedRoute<PingRequest, Ping> kGetPing({"GET", "/v1/ping/{name}",
                                                          Permission::kAdmin, Pool::kCommands,
                                                          "sotto.ping/1",

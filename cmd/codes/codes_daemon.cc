@@ -57,7 +57,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "Correct the request. docs/reference/api.md describes each endpoint."},
     {"API_BUSY",
      "The admin API is at or near its limit of connections, event streams or running commands.",
-     "Clients are keeping connections open, or many commands are waiting for their timeout.",
+     "Clients are keeping connections open, or many commands are waiting for their timeout. "
+     "A call to finish publishing also gets this code while a publisher is open.",
      "Retry in a moment. If it lasts, list the clients of sottod's sockets with `ss -xp`."},
     {"API_METHOD", "The API endpoint does not support this HTTP method.",
      "The client sent GET to an endpoint that needs POST, or the reverse.",

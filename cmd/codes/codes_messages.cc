@@ -86,11 +86,12 @@ constexpr CodeInfo kMessagesPages[] = {
      "Retry in a few minutes, or measure it with `sotto ping NAME` on one of the two members."},
     {"SAID_NAME_RESERVED", "Event and query names that start with _sotto/ are reserved.",
      "sotto uses this prefix for its internal events and queries.", "Choose another name."},
-    {"TOPICS_EXHAUSTED", "This node is at or near a limit of topic subscriptions.",
+    {"TOPICS_EXHAUSTED", "This node is at or near a limit of subscriptions or publishers.",
      "A node can subscribe to 1,024 different topics or prefixes at a time. "
-     "Each socket of sottod serves about 1,000 subscriptions, or fewer with a low limit of open "
-     "files.",
-     "End a subscription, or subscribe to a prefix that covers many topics."},
+     "Each socket of sottod serves about 1,000 subscriptions and watches 1,024 publishers, or "
+     "fewer with a low limit of open files.",
+     "End a subscription, or subscribe to a prefix that covers many topics. Share one publisher "
+     "within each process."},
     {"TOPIC_INVALID", "The topic name is not valid.",
      "A topic has 1 to 128 characters from [A-Za-z0-9._:/-] and starts with a letter or a digit. "
      "There are no wildcards, but `sotto topic subscribe --prefix` covers many topics.",

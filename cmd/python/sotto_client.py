@@ -23,6 +23,7 @@ import string
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 from urllib.parse import quote, urlencode
@@ -96,6 +97,7 @@ class Answers(NamedTuple):
 class SottoError(Exception):
     """A failed call, with its error `code`, description (`what`), cause (`why`) and fix (`do`)."""
     _status = 0  # of the HTTP response, if there was one
+    _is_lasting = False  # an API_BUSY that lasts until another client ends
 
     def __init__(self, code: str, what: str, why: str = "", do: str = "") -> None:
         super().__init__(f"{code}: {what}")
@@ -175,6 +177,7 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
             error = self.read_json()
             failure = SottoError(error["code"], error["detail"], error["title"], error["fix"] or "")
             failure._status = int(self.head[9:12])
+            failure._is_lasting = b"\nsotto-limit:" in self.head
             raise failure
 
     def request(self, method: str, target: str, body: bytes) -> None:
@@ -195,12 +198,18 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
         """Yields the type, id and data of server-sent events. Their end raises DAEMON_GONE."""
         with self:
             while True:
-                while (end := self.body.find(b"\n\n")) < 0:
+                while b"\n\n" not in self.body:
                     self.receive()
-                event = dict(re.findall(r"^(\w+): (.*)", self.body[:end].decode(), re.MULTILINE))
-                del self.body[:end + 2]
-                if "data" in event:
-                    yield event.get("event", ""), int(event.get("id", 0)), json.loads(event["data"])
+                if (event := self.take_event())[2] is not None:
+                    yield event
+
+    def take_event(self) -> tuple[str, int, Any]:
+        """Removes the first event, which must be complete. The data of a comment is None."""
+        end = self.body.index(b"\n\n")
+        event = dict(re.findall(r"^(\w+): (.*)", self.body[:end].decode(), re.MULTILINE))
+        del self.body[:end + 2]
+        data = json.loads(event["data"]) if "data" in event else None
+        return event.get("event", ""), int(event.get("id", 0)), data
 
 
 def _retry(attempt: Callable[[], None], codes: tuple[str, ...], seconds: float) -> None:
@@ -209,7 +218,7 @@ def _retry(attempt: Callable[[], None], codes: tuple[str, ...], seconds: float) 
         try:
             return attempt()
         except SottoError as error:
-            if error.code not in codes or time.monotonic() >= deadline:
+            if error.code not in codes or error._is_lasting or time.monotonic() >= deadline:
                 raise
             time.sleep(pause)
             if os.getpid() != pid:  # gevent continues the parent's call in a child
@@ -291,6 +300,91 @@ def _batches(payloads: Iterable[str | bytes]) -> Iterator[bytes]:
         yield bytes(batch)
 
 
+_WATCH_CHECK_S = 1.0  # an idle or refused publisher asks to be watched again after this long
+_WATCH_ANSWER_S = 0.1  # a hung sottod must not delay publish(); it still gets the request
+_WATCHES: weakref.WeakSet["_Watch"] = weakref.WeakSet()
+_FORK_LOCK = threading.RLock()  # keeps a fork from copying a socket that the child cannot find
+
+
+class _Watch:
+    """A connection whose end makes sottod report a gap for `topic`, or for all if that is empty.
+
+    One thread at a time may use it. A failure is no error, because publishing works without it.
+    """
+
+    def __init__(self, path: str | os.PathLike[str] | None, topic: str) -> None:
+        self._path, self._connection = path, _Connection(path, timeout=0)
+        self._request = json.dumps({"topic": topic} if topic else {}).encode()
+        self._id = ""  # from sottod's answer
+        self._due = 0.0  # of the next attempt
+        self.is_at_limit = False  # sottod runs, and has no room for another watch
+        with _FORK_LOCK:
+            _WATCHES.add(self)
+
+    def is_due(self) -> bool:
+        """Whether the connection is closed, and sottod has not refused it lately."""
+        return self._connection.socket is None and time.monotonic() >= self._due
+
+    def keep_open(self) -> None:
+        """Connects if that is due."""
+        self._receive(0)
+        if not self.is_due():
+            return
+        try:
+            with _FORK_LOCK:
+                self._connection.send("POST", "/v1/publishers", self._request)
+        except OSError:
+            self.is_at_limit = False
+            self.cut()
+        self._receive(_WATCH_ANSWER_S)
+
+    def say_goodbye(self, timeout: float) -> None:
+        """Ends the watch without a gap, if sottod answers in time."""
+        deadline = time.monotonic() + timeout
+        self._receive(timeout)
+        if self._id:
+            left, body = max(0.0, deadline - time.monotonic()), json.dumps({"id": self._id})
+            with (contextlib.suppress(SottoError),
+                  contextlib.closing(_Connection(self._path, left)) as other):
+                _retry(lambda: other.request("POST", "/v1/publishers/close", body.encode()),
+                       ("API_BUSY",), left)
+        self.cut()
+
+    def cut(self) -> None:
+        """Closes the connection. In a forked child, that leaves the parent's connection open."""
+        self._id = ""
+        if (connected := self._connection.socket) and self._connection.pid == os.getpid():
+            with contextlib.suppress(OSError):
+                connected.shutdown(socket.SHUT_RDWR)
+        self._connection.close()
+
+    def _receive(self, timeout: float) -> None:
+        """Reads what has arrived. It waits up to `timeout` for the id, if that is missing."""
+        connection, deadline = self._connection, time.monotonic() + timeout
+        try:
+            while connected := connection.socket:
+                wait = 0.0 if self._id else max(0.0, deadline - time.monotonic())
+                if connected.gettimeout() != wait:
+                    connected.settimeout(wait)
+                connection.receive()
+                if self._id:
+                    connection.body.clear()  # only comments follow
+                elif connection.is_accepted and b"\n\n" in connection.body:
+                    self._id = connection.take_event()[2]["data"]["id"]
+                    self.is_at_limit = False
+        except (BlockingIOError, TimeoutError):
+            pass
+        except SottoError as error:
+            # COMPAT(0.9.0): such a sottod refuses with API_UNKNOWN_CALL, until it is upgraded.
+            self.is_at_limit = error._is_lasting
+            if error._is_lasting or error.code != "API_BUSY":
+                self._due = time.monotonic() + _WATCH_CHECK_S
+            self.cut()
+        except (OSError, ValueError, KeyError, TypeError):
+            self.is_at_limit = False
+            self.cut()
+
+
 _RESTARTING = ("DAEMON_UNREACHABLE", "API_BUSY")  # the request had no effect
 _EXIT_WAIT_MIN_S = 1.0  # lets a publisher without patience reach a healthy sottod
 _OPEN_PUBLISHERS: set["Publisher"] = set()
@@ -299,16 +393,20 @@ _OPEN_PUBLISHERS: set["Publisher"] = set()
 class Publisher(contextlib.AbstractContextManager["Publisher"]):
     """What Client.publisher() returns. One thread sends its queue in order and in batches."""
 
-    def __init__(self, post: Callable[[str, bytes], None], topic: str, patience: float) -> None:
-        self._post, self._topic, self._patience, self._is_closed = post, topic, patience, False
+    def __init__(self, client: "Client", topic: str, patience: float) -> None:
+        self._client, self._topic, self._patience, self._is_closed = client, topic, patience, False
         self._conditions: dict[int, threading.Condition] = {}  # by process: fork() copies a lock
         self._start()
         _OPEN_PUBLISHERS.add(self)
+        with self._changed:
+            self._watch(topic)
 
     def _start(self) -> None:
         self._queue: list[Any] = []  # payloads for the default topic, and (topic, payload) pairs
         self._room = _MESSAGE_BYTES_MAX  # approximate, because publish() takes no lock
         self._is_sending = False  # the thread will look at the queue again, and nothing has failed
+        self._watches: dict[str, _Watch] = {}  # by topic; "" stands for all
+        self._has_dropped = False
         self._taken = self._finished = 0.0  # counts of messages
         self._error: SottoError | None = None
         self._changed = self._conditions.setdefault(os.getpid(), threading.Condition())
@@ -323,6 +421,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         if type(payload) is not bytes:  # the formatting copies a buffer that the caller may reuse
             payload = payload.encode() if isinstance(payload, str) else b"%b" % payload
         message = payload if topic is None and self._topic else (_checked_topic(topic), payload)
+        is_new_topic = topic is not None and "" not in self._watches and topic != self._topic
         self._room -= len(payload) + (256 if topic else 16)  # a topic may need its own request
         if self._room < 0 or not self._is_sending:
             _check_size(payload)
@@ -333,24 +432,68 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 self._changed.wait_for(
                     lambda: self._room >= 0 or not self._queue or self._is_closed)
         self._queue.append(message)
-        if not self._is_sending:
+        if is_new_topic or not self._is_sending:
             with self._changed:
                 self._check_open()
-                self._is_sending = bool(self._queue)
+                self._watch(self._topic if topic in (None, self._topic) else "")
+                self._is_sending = bool(self._queue) and not self._lacks_watch()
                 self._changed.notify_all()
+                if self._is_at_limit():  # nobody would report the loss of a queued message
+                    queued = self._taken + len(self._queue)
+                    self._changed.wait_for(
+                        lambda: self._finished >= queued or not self._is_at_limit())
                 self._raise_error()
 
     def flush(self) -> None:
         """Waits until sottod has accepted the messages that were queued before the call."""
-        self._flush(None, and_close=False)
+        self._flush(math.inf)
 
     def close(self) -> None:
         """Flushes the queue and ends the thread. This also happens when Python exits normally."""
         _OPEN_PUBLISHERS.discard(self)
-        self._flush(None, and_close=True)
+        self._is_closed = True
+        self._flush_and_end_watches(math.inf)
 
-    def _flush(self, timeout: float | None, and_close: bool) -> None:
-        self._is_closed |= and_close
+    def _flush_and_end_watches(self, deadline: float) -> None:
+        """If the publisher is still open, the next publish() is watched again."""
+        if os.getpid() != self._pid:
+            return
+        try:
+            self._flush(deadline)
+        finally:
+            with self._changed:
+                watches, self._watches, self._is_sending = self._watches, {}, False
+                is_sent = self._finished >= self._taken + len(self._queue)
+            for watch in watches.values():
+                if is_sent and not self._has_dropped:
+                    watch.say_goodbye(min(self._client._timeout, deadline - time.monotonic()))
+                else:
+                    watch.cut()
+
+    def _watch(self, topic: str) -> None:
+        """Has sottod watch this process for `topic`. The caller holds the lock."""
+        self._keep_watches_open()
+        if topic not in self._watches and "" not in self._watches:
+            watch = _Watch(self._client._path, topic)
+            watch.keep_open()
+            self._watches[topic] = watch
+
+    def _keep_watches_open(self) -> None:
+        """The caller holds the lock."""
+        for watch in self._watches.values():
+            watch.keep_open()
+        if self._lacks_watch():
+            self._is_sending = False  # each publish() now looks after the watch itself
+            self._changed.notify_all()
+
+    def _lacks_watch(self) -> bool:
+        return any(watch.is_at_limit or watch.is_due() for watch in self._watches.values())
+
+    def _is_at_limit(self) -> bool:
+        return any(watch.is_at_limit for watch in self._watches.values())
+
+    def _flush(self, deadline: float) -> None:
+        timeout = None if deadline == math.inf else deadline - time.monotonic()
         if os.getpid() == self._pid:
             with self._changed:
                 self._is_sending = False
@@ -381,10 +524,8 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
             with changed:
                 self._is_sending, self._finished = False, self._taken
                 changed.notify_all()
-                changed.wait_for(lambda: self._queue or self._is_closed)
-                if os.getpid() != pid:
-                    return
-                self._is_sending = not (self._error or self._is_closed)
+                self._await_work(changed, pid)
+                self._is_sending = not (self._error or self._is_closed or self._lacks_watch())
                 changed.notify_all()
                 if not (messages := self._take()):
                     self._finished = math.inf  # it is closed, so no flush may wait any more
@@ -397,10 +538,25 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                     if os.getpid() != pid:
                         return
                     with changed:
-                        self._error, self._is_sending = error, False
+                        self._error, self._is_sending, self._has_dropped = error, False, True
+                        for watch in self._watches.values():
+                            watch.cut()  # the gap must not wait for the publisher's end
+                        self._keep_watches_open()
                         if error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
                             self._take()  # sottod hangs or stays down, so drop the whole queue
                             break
+
+    def _await_work(self, changed: threading.Condition, pid: int) -> None:
+        """In a child it waits forever, because gevent logs an error if an inherited thread ends."""
+        while not changed.wait_for(lambda: os.getpid() == pid and (self._queue or self._is_closed),
+                                   _WATCH_CHECK_S if os.getpid() == pid else None):
+            if os.getpid() == pid:
+                self._keep_watches_open()
+
+    def _post(self, topic: str, batch: bytes) -> None:
+        with self._changed:
+            self._keep_watches_open()  # sottod may have restarted
+        self._client._post_batch(topic, batch)
 
     def _split(self, messages: list[Any]) -> Iterator[tuple[str, bytes]]:
         for kind, run in itertools.groupby(messages, type):
@@ -412,6 +568,9 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
 
 
 def _after_fork() -> None:
+    _FORK_LOCK.release()
+    for watch in _WATCHES:
+        watch.cut()  # a copy of the socket would hide the parent's end
     for publisher in _OPEN_PUBLISHERS:
         publisher._is_sending = False  # the next publish() notices the new process
 
@@ -421,7 +580,8 @@ def _flush_at_exit(is_final: bool = True) -> None:
     for publisher in list(_OPEN_PUBLISHERS):
         limit = min(max(publisher._patience, _EXIT_WAIT_MIN_S), threading.TIMEOUT_MAX / 2)
         try:
-            publisher._flush(started + limit - time.monotonic(), and_close=is_final)
+            publisher._is_closed |= is_final
+            publisher._flush_and_end_watches(started + limit)
         except SottoError as error:
             _OPEN_PUBLISHERS.discard(publisher)
             print(f"sotto_client: queued messages may be lost: {error}", file=sys.stderr)
@@ -440,7 +600,8 @@ def _flush_multiprocessing_child(after: threading.Thread | None = None) -> None:
     _flush_at_exit(is_final=False)
 
 
-os.register_at_fork(after_in_child=_after_fork)
+os.register_at_fork(before=_FORK_LOCK.acquire, after_in_parent=_FORK_LOCK.release,
+                    after_in_child=_after_fork)
 atexit.register(_flush_at_exit)
 # No public hook runs in every such child. concurrent.futures uses this one too.
 with contextlib.suppress(AttributeError, RuntimeError):
@@ -550,7 +711,7 @@ class Subscription(Iterator[TopicItem], contextlib.AbstractContextManager["Subsc
         return item
 
     def _patience_for(self, error: SottoError) -> float:
-        if error.code == "API_BUSY" and b"\nsotto-limit:" not in self._connection.head:
+        if error.code == "API_BUSY" and not error._is_lasting:
             return max(SILENCE_S, self._patience if self._has_streamed else 0)
         return self._patience if self._has_streamed and error.code in PASSING else 0
 
@@ -720,7 +881,19 @@ class Client:
         """Returns a queue with the default `topic`. It waits `patience` seconds for a restart."""
         if topic is not None:
             self._post_batch(topic, b"")  # checks the name and the socket
-        return Publisher(self._post_batch, topic or "", patience)
+        return Publisher(self, topic or "", patience)
+
+    def finish(self) -> None:
+        """Promises that all of this node's clients have published everything, so that sottod's
+        leave causes no gap. It raises API_BUSY while a publisher is open, also in this process."""
+        try:
+            self.call("POST", "/v1/publishers/finish")
+        except SottoError as error:
+            if error.code != "API_UNKNOWN_CALL":
+                raise
+            # COMPAT(0.9.0): its sottod lacks the route.
+            raise SottoError("DAEMON_TOO_OLD", "this sottod cannot leave without a gap",
+                             "it is an older release", "upgrade sottod") from error
 
     def _post_batch(self, topic: str, batch: bytes) -> None:
         target, timeout = f"/v1/topics/{_quote_topic(topic)}?batch=1", max(self._timeout, SILENCE_S)

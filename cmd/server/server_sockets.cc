@@ -96,10 +96,12 @@ std::unique_ptr<AdminServer> ServerSockets::Serve(size_t descriptors, AdminBacke
   const ClientLimits limits = ClientLimitsFor(descriptors, app_ != nullptr);
   admin_subscribers_ = std::make_shared<SubscriberPool>(limits.admin_subscriptions);
   app_subscribers_ = std::make_shared<SubscriberPool>(limits.app_subscriptions);
+  publishers_ = std::make_shared<WatchedPublishers>(limits.publishers);
   AdminServer::Options options;
   options.pending_max = limits.pending_connections;
   options.admin_subscribers = admin_subscribers_;
   options.app_subscribers = app_subscribers_;
+  options.publishers = publishers_;
   options.app_streams = &app_streams_;
   options.app_triggers = config_.admin.app_triggers;
   options.real_values = values;
@@ -119,6 +121,7 @@ void ServerSockets::AddNotes(std::vector<HealthNote>* notes) {
   app_streams_.AddNotes(notes);
   admin_subscribers_->AddNotes("admin", notes);
   app_subscribers_->AddNotes("application", notes);
+  publishers_->AddNotes(notes);
   // The kernel keeps the path of a bound socket in memory, so this does not wait for a disk.
   for (const auto& [path, code] : extra_sockets_) {
     if (access(path.c_str(), F_OK) == 0 || errno != ENOENT) continue;

@@ -67,6 +67,7 @@ class ServerSockets {
   std::vector<HealthNote> start_notes_;
   StreamQuota app_streams_;
   std::shared_ptr<SubscriberPool> admin_subscribers_, app_subscribers_;
+  std::shared_ptr<WatchedPublishers> publishers_;
 };
 
 }  // namespace sotto

@@ -73,7 +73,9 @@ class RealDaemon(unittest.TestCase):
 
     def received(self):
         self.client.publish(self.topic, "end")
-        return list(iter(lambda: next(self.items).payload, b"end"))
+        # A publisher that has dropped a message causes a gap.
+        payloads = (item.payload for item in self.items if item.reason != "late_subscription")
+        return list(iter(lambda: next(payloads), b"end"))
 
     def test_a_child_gets_a_gap_and_takes_nothing_from_its_parent(self):
         def read():
@@ -212,9 +214,13 @@ class ScriptedDaemon(unittest.TestCase):
         self.listener.listen(128)
 
     def answer(self, payload, reply):
-        with self.listener.accept()[0] as connection:
-            self.assertEqual(connection.recv(4096).split()[-1], payload)
-            connection.sendall(reply)
+        """Like 0.9.0, it watches no publisher."""
+        while True:
+            with self.listener.accept()[0] as connection:
+                if not (request := connection.recv(4096)).startswith(b"POST /v1/publishers"):
+                    self.assertEqual(request.split()[-1], payload)
+                    return connection.sendall(reply)
+                connection.sendall(response(404, "API_UNKNOWN_CALL"))
 
     def test_a_publisher_repeats_only_what_had_no_effect(self):
         publisher = Client(self.path).publisher()
@@ -226,6 +232,14 @@ class ScriptedDaemon(unittest.TestCase):
         self.answer(b"c", response(403, "API_FORBIDDEN"))
         self.answer(b"d", response(200))
         self.assertRaisesRegex(SottoError, "API_FORBIDDEN", publisher.close)
+
+    def test_finish_says_that_an_older_sottod_cannot_do_it(self):
+        def refuse():
+            with self.listener.accept()[0] as connection:
+                connection.recv(4096)
+                connection.sendall(response(404, "API_UNKNOWN_CALL"))
+        threading.Thread(target=refuse).start()
+        self.assertRaisesRegex(SottoError, "DAEMON_TOO_OLD", Client(self.path, LIMIT_S).finish)
 
     def test_a_timeout_at_any_byte_loses_nothing(self):
         with Client(self.path).subscribe("t") as items:

@@ -87,6 +87,22 @@ class Limits(unittest.TestCase):
         done = self.cluster.attempt("a", "--timeout", "1h", "topic", "subscribe", "t")
         self.assertRegex(done.stderr, "API_BUSY.* 64 subscriptions")
 
+    def test_beyond_the_limit_of_publishers_each_message_waits_for_sottod(self):
+        self.start("640:640")
+        watched = [self.enterContext(self.app.publisher("t")) for _ in range(32)]
+        wait_for("the note", lambda: "application socket watches 32 of 32 publishers"
+                 in self.cluster.attempt("a", "-o", "json", "status").stdout)
+        extra = self.enterContext(self.app.publisher("t"))
+        wait_for("the refusal", extra._is_at_limit)
+        for count in range(1, 100):
+            extra.publish("x")
+            self.assertEqual(extra._finished, count)
+        with self.operator.publisher("t") as own:
+            wait_for("the operator's watch", lambda: own._watches["t"]._id)
+        self.subscribe(self.app, ["t"] * 64)
+        watched.pop().close()
+        wait_for("a watch in the free place", lambda: extra._watches["t"]._id)
+
     def test_a_handler_gets_the_original_limit_of_open_files(self):
         self.start()
         with open(self.cluster.config("a"), "a") as config:

@@ -15,7 +15,8 @@ ROOT = pathlib.Path(os.path.abspath(__file__)).parents[2]
 OUTPUT = "cmd/python/sotto_client.py"
 SOURCE = "cmd/python/source"
 # A module imports only from those before it, except for type checking.
-MODULES = ("results", "connection", "batches", "publisher", "subscription", "lease", "client")
+MODULES = ("results", "connection", "batches", "watch", "publisher", "subscription", "lease",
+           "client")
 
 
 def is_header(statement: ast.stmt) -> bool:

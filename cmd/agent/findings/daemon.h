@@ -144,6 +144,10 @@ inline constexpr auto kTopicsExhausted =
     Case<4>(kGeneralKind, "the $0 socket serves $1 of $2 subscriptions$3")
         .WithCode(codes::kTopicsExhausted)
         .At(kNote);
+inline constexpr auto kPublishersExhausted =
+    Case<4>(kGeneralKind, "the $0 socket watches $1 of $2 publishers$3")
+        .WithCode(codes::kTopicsExhausted)
+        .At(kNote);
 
 }  // namespace sotto::findings
 

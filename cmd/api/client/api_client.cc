@@ -1,5 +1,6 @@
 #include "cmd/api/client/api_client.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/time.h>
@@ -335,6 +336,23 @@ absl::StatusOr<Response<Published>> ApiClient::Publish(const PublishRequest& req
   return ReadResponse(kPostTopic, std::move(envelope));
 }
 
+absl::StatusOr<ApiClient::OpenedPublisher> ApiClient::OpenPublisher(
+    const OpenPublisherRequest& request) const {
+  json::value envelope;
+  StreamHandler handler;
+  handler.on_event = [&envelope](const StreamEvent& event) {
+    envelope = ParseJson(event.data).value_or(nullptr);
+    return false;
+  };
+  Descriptor connection;
+  SOTTO_RETURN_IF_ERROR(ReadStream("POST", TargetOf(kPostPublisher, request),
+                                   JsonLine(ToJson(request)), handler, &connection));
+  absl::StatusOr<Response<PublisherId>> response =
+      ReadResponse(kPostPublisher, std::move(envelope));
+  if (!response.ok()) return response.status();
+  return OpenedPublisher{std::move(response->data), std::move(connection)};
+}
+
 absl::StatusOr<json::value> ApiClient::Send(const Route& route, const void* request) const {
   const std::string target = WriteTarget(route, request);
   return route.HasBody() ? Post(target, WriteValue(route.request(), request)) : Get(target);
@@ -391,7 +409,8 @@ absl::Status ApiClient::Query(const QueryRequest& request, const StreamHandler& 
 }
 
 absl::Status ApiClient::ReadStream(const char* method, const std::string& path,
-                                   const std::string& body, const StreamHandler& handler) const {
+                                   const std::string& body, const StreamHandler& handler,
+                                   Descriptor* kept) const {
   const std::string tried = "connected, reading " + path;
   Connection connection(socket_path_);
   SOTTO_RETURN_IF_ERROR(connection.Open(After(timeout_s_)));
@@ -414,6 +433,10 @@ absl::Status ApiClient::ReadStream(const char* method, const std::string& path,
     absl::Status problem = ProblemOf(status, parser.get().body());
     if (parser.get().count(kLimitHeader) > 0) problem.SetPayload(kAtLimitPayload, absl::Cord());
     return problem;
+  }
+  if (kept != nullptr) {
+    *kept = Descriptor(fcntl(connection.socket().native_handle(), F_DUPFD_CLOEXEC, 0));
+    if (!kept->ok()) return absl::InternalError(std::strerror(errno));
   }
   buffer.reserve(size_t{64} * 1024);  // Beast reads only as much as the buffer holds already
   EventStreamParser events;

@@ -25,6 +25,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/api/codec.h"
 #include "cmd/api/routes.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto::api {
 
@@ -78,6 +79,12 @@ class ApiClient {
   absl::StatusOr<Response<Published>> Publish(const PublishRequest& request,
                                               const std::string& body) const;
 
+  struct OpenedPublisher {
+    PublisherId id;
+    Descriptor connection;  // sottod watches the publisher while this is open
+  };
+  absl::StatusOr<OpenedPublisher> OpenPublisher(const OpenPublisherRequest& request) const;
+
   // These return the whole envelope as JSON, for callers that only pass it on.
   absl::StatusOr<boost::json::value> Get(const std::string& path) const;
   absl::StatusOr<boost::json::value> Post(const std::string& path,
@@ -108,8 +115,9 @@ class ApiClient {
  private:
   absl::Status GetStream(const std::string& target, const StreamHandler& handler) const;
   absl::StatusOr<boost::json::value> Send(const Route& route, const void* request) const;
+  // If `kept` is not null, the connection stays open in it.
   absl::Status ReadStream(const char* method, const std::string& path, const std::string& body,
-                          const StreamHandler& handler) const;
+                          const StreamHandler& handler, Descriptor* kept = nullptr) const;
   absl::StatusOr<boost::json::value> Ask(const char* method, const std::string& path,
                                          const std::string& body) const;
   absl::StatusOr<boost::json::value> AskOnce(const char* method, const std::string& path,

@@ -186,6 +186,8 @@ constexpr FieldDescription kFieldDescriptions[] = {
     {TypeOf<Published>, "subscribers", "The number of members that subscribe to the topic."},
     {TypeOf<SubscribeRequest>, "name", "The topic."},
     {TypeOf<SubscribeRequest>, "prefix", "Whether to get every topic that starts with the name."},
+    {TypeOf<OpenPublisherRequest>, "topic", "The only topic that it uses. Default: all topics."},
+    {TypeOf<PublisherId>, "id", "Identifies an open publisher, until sottod restarts."},
 };
 
 }  // namespace

@@ -53,7 +53,7 @@ json::object StreamEvents(const Route& route, SchemaBuilder& schemas) {
     return {{"reply", schemas.Of(QueryReply::Describe())}, {"summary", schemas.ResponseOf(route)}};
   }
   json::object events;
-  events["snapshot"] = schemas.ResponseOf(route);
+  events[route.style == Style::kHeldStream ? "open" : "snapshot"] = schemas.ResponseOf(route);
   if (route.style == Style::kStateStream) events["change"] = schemas.Of(DocumentChange::Describe());
   if (route.style == Style::kEventStream) {
     events["event"] = schemas.Of(Event::Describe());

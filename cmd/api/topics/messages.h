@@ -29,6 +29,17 @@ struct SubscribeRequest {
   static const Type& Describe();
 };
 
+struct OpenPublisherRequest {
+  std::string topic;  // empty: all topics
+  static const Type& Describe();
+};
+
+// A watched publisher, in the response that opens it and in the request that closes it.
+struct PublisherId {
+  std::string id;
+  static const Type& Describe();
+};
+
 }  // namespace sotto::api
 
 #endif  // SOTTO_CMD_API_TOPICS_MESSAGES_H_

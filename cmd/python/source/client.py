@@ -93,7 +93,19 @@ class Client:
         """Returns a queue with the default `topic`. It waits `patience` seconds for a restart."""
         if topic is not None:
             self._post_batch(topic, b"")  # checks the name and the socket
-        return Publisher(self._post_batch, topic or "", patience)
+        return Publisher(self, topic or "", patience)
+
+    def finish(self) -> None:
+        """Promises that all of this node's clients have published everything, so that sottod's
+        leave causes no gap. It raises API_BUSY while a publisher is open, also in this process."""
+        try:
+            self.call("POST", "/v1/publishers/finish")
+        except SottoError as error:
+            if error.code != "API_UNKNOWN_CALL":
+                raise
+            # COMPAT(0.9.0): its sottod lacks the route.
+            raise SottoError("DAEMON_TOO_OLD", "this sottod cannot leave without a gap",
+                             "it is an older release", "upgrade sottod") from error
 
     def _post_batch(self, topic: str, batch: bytes) -> None:
         target, timeout = f"/v1/topics/{_quote_topic(topic)}?batch=1", max(self._timeout, SILENCE_S)

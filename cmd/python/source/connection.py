@@ -82,6 +82,7 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
             error = self.read_json()
             failure = SottoError(error["code"], error["detail"], error["title"], error["fix"] or "")
             failure._status = int(self.head[9:12])
+            failure._is_lasting = b"\nsotto-limit:" in self.head
             raise failure
 
     def request(self, method: str, target: str, body: bytes) -> None:
@@ -102,12 +103,18 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
         """Yields the type, id and data of server-sent events. Their end raises DAEMON_GONE."""
         with self:
             while True:
-                while (end := self.body.find(b"\n\n")) < 0:
+                while b"\n\n" not in self.body:
                     self.receive()
-                event = dict(re.findall(r"^(\w+): (.*)", self.body[:end].decode(), re.MULTILINE))
-                del self.body[:end + 2]
-                if "data" in event:
-                    yield event.get("event", ""), int(event.get("id", 0)), json.loads(event["data"])
+                if (event := self.take_event())[2] is not None:
+                    yield event
+
+    def take_event(self) -> tuple[str, int, Any]:
+        """Removes the first event, which must be complete. The data of a comment is None."""
+        end = self.body.index(b"\n\n")
+        event = dict(re.findall(r"^(\w+): (.*)", self.body[:end].decode(), re.MULTILINE))
+        del self.body[:end + 2]
+        data = json.loads(event["data"]) if "data" in event else None
+        return event.get("event", ""), int(event.get("id", 0)), data
 
 
 def _retry(attempt: Callable[[], None], codes: tuple[str, ...], seconds: float) -> None:
@@ -116,7 +123,7 @@ def _retry(attempt: Callable[[], None], codes: tuple[str, ...], seconds: float) 
         try:
             return attempt()
         except SottoError as error:
-            if error.code not in codes or time.monotonic() >= deadline:
+            if error.code not in codes or error._is_lasting or time.monotonic() >= deadline:
                 raise
             time.sleep(pause)
             if os.getpid() != pid:  # gevent continues the parent's call in a child

@@ -8,12 +8,16 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
-from typing import Any, cast
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, cast
 
 from .batches import _MESSAGE_BYTES_MAX, _batches, _check_size, _checked_topic
 from .connection import _retry
 from .results import SottoError
+from .watch import _FORK_LOCK, _WATCHES, _WATCH_CHECK_S, _Watch
+
+if TYPE_CHECKING:
+    from .client import Client
 
 _RESTARTING = ("DAEMON_UNREACHABLE", "API_BUSY")  # the request had no effect
 _EXIT_WAIT_MIN_S = 1.0  # lets a publisher without patience reach a healthy sottod
@@ -23,16 +27,20 @@ _OPEN_PUBLISHERS: set["Publisher"] = set()
 class Publisher(contextlib.AbstractContextManager["Publisher"]):
     """What Client.publisher() returns. One thread sends its queue in order and in batches."""
 
-    def __init__(self, post: Callable[[str, bytes], None], topic: str, patience: float) -> None:
-        self._post, self._topic, self._patience, self._is_closed = post, topic, patience, False
+    def __init__(self, client: "Client", topic: str, patience: float) -> None:
+        self._client, self._topic, self._patience, self._is_closed = client, topic, patience, False
         self._conditions: dict[int, threading.Condition] = {}  # by process: fork() copies a lock
         self._start()
         _OPEN_PUBLISHERS.add(self)
+        with self._changed:
+            self._watch(topic)
 
     def _start(self) -> None:
         self._queue: list[Any] = []  # payloads for the default topic, and (topic, payload) pairs
         self._room = _MESSAGE_BYTES_MAX  # approximate, because publish() takes no lock
         self._is_sending = False  # the thread will look at the queue again, and nothing has failed
+        self._watches: dict[str, _Watch] = {}  # by topic; "" stands for all
+        self._has_dropped = False
         self._taken = self._finished = 0.0  # counts of messages
         self._error: SottoError | None = None
         self._changed = self._conditions.setdefault(os.getpid(), threading.Condition())
@@ -47,6 +55,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         if type(payload) is not bytes:  # the formatting copies a buffer that the caller may reuse
             payload = payload.encode() if isinstance(payload, str) else b"%b" % payload
         message = payload if topic is None and self._topic else (_checked_topic(topic), payload)
+        is_new_topic = topic is not None and "" not in self._watches and topic != self._topic
         self._room -= len(payload) + (256 if topic else 16)  # a topic may need its own request
         if self._room < 0 or not self._is_sending:
             _check_size(payload)
@@ -57,24 +66,68 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 self._changed.wait_for(
                     lambda: self._room >= 0 or not self._queue or self._is_closed)
         self._queue.append(message)
-        if not self._is_sending:
+        if is_new_topic or not self._is_sending:
             with self._changed:
                 self._check_open()
-                self._is_sending = bool(self._queue)
+                self._watch(self._topic if topic in (None, self._topic) else "")
+                self._is_sending = bool(self._queue) and not self._lacks_watch()
                 self._changed.notify_all()
+                if self._is_at_limit():  # nobody would report the loss of a queued message
+                    queued = self._taken + len(self._queue)
+                    self._changed.wait_for(
+                        lambda: self._finished >= queued or not self._is_at_limit())
                 self._raise_error()
 
     def flush(self) -> None:
         """Waits until sottod has accepted the messages that were queued before the call."""
-        self._flush(None, and_close=False)
+        self._flush(math.inf)
 
     def close(self) -> None:
         """Flushes the queue and ends the thread. This also happens when Python exits normally."""
         _OPEN_PUBLISHERS.discard(self)
-        self._flush(None, and_close=True)
+        self._is_closed = True
+        self._flush_and_end_watches(math.inf)
 
-    def _flush(self, timeout: float | None, and_close: bool) -> None:
-        self._is_closed |= and_close
+    def _flush_and_end_watches(self, deadline: float) -> None:
+        """If the publisher is still open, the next publish() is watched again."""
+        if os.getpid() != self._pid:
+            return
+        try:
+            self._flush(deadline)
+        finally:
+            with self._changed:
+                watches, self._watches, self._is_sending = self._watches, {}, False
+                is_sent = self._finished >= self._taken + len(self._queue)
+            for watch in watches.values():
+                if is_sent and not self._has_dropped:
+                    watch.say_goodbye(min(self._client._timeout, deadline - time.monotonic()))
+                else:
+                    watch.cut()
+
+    def _watch(self, topic: str) -> None:
+        """Has sottod watch this process for `topic`. The caller holds the lock."""
+        self._keep_watches_open()
+        if topic not in self._watches and "" not in self._watches:
+            watch = _Watch(self._client._path, topic)
+            watch.keep_open()
+            self._watches[topic] = watch
+
+    def _keep_watches_open(self) -> None:
+        """The caller holds the lock."""
+        for watch in self._watches.values():
+            watch.keep_open()
+        if self._lacks_watch():
+            self._is_sending = False  # each publish() now looks after the watch itself
+            self._changed.notify_all()
+
+    def _lacks_watch(self) -> bool:
+        return any(watch.is_at_limit or watch.is_due() for watch in self._watches.values())
+
+    def _is_at_limit(self) -> bool:
+        return any(watch.is_at_limit for watch in self._watches.values())
+
+    def _flush(self, deadline: float) -> None:
+        timeout = None if deadline == math.inf else deadline - time.monotonic()
         if os.getpid() == self._pid:
             with self._changed:
                 self._is_sending = False
@@ -105,10 +158,8 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
             with changed:
                 self._is_sending, self._finished = False, self._taken
                 changed.notify_all()
-                changed.wait_for(lambda: self._queue or self._is_closed)
-                if os.getpid() != pid:
-                    return
-                self._is_sending = not (self._error or self._is_closed)
+                self._await_work(changed, pid)
+                self._is_sending = not (self._error or self._is_closed or self._lacks_watch())
                 changed.notify_all()
                 if not (messages := self._take()):
                     self._finished = math.inf  # it is closed, so no flush may wait any more
@@ -121,10 +172,25 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                     if os.getpid() != pid:
                         return
                     with changed:
-                        self._error, self._is_sending = error, False
+                        self._error, self._is_sending, self._has_dropped = error, False, True
+                        for watch in self._watches.values():
+                            watch.cut()  # the gap must not wait for the publisher's end
+                        self._keep_watches_open()
                         if error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
                             self._take()  # sottod hangs or stays down, so drop the whole queue
                             break
+
+    def _await_work(self, changed: threading.Condition, pid: int) -> None:
+        """In a child it waits forever, because gevent logs an error if an inherited thread ends."""
+        while not changed.wait_for(lambda: os.getpid() == pid and (self._queue or self._is_closed),
+                                   _WATCH_CHECK_S if os.getpid() == pid else None):
+            if os.getpid() == pid:
+                self._keep_watches_open()
+
+    def _post(self, topic: str, batch: bytes) -> None:
+        with self._changed:
+            self._keep_watches_open()  # sottod may have restarted
+        self._client._post_batch(topic, batch)
 
     def _split(self, messages: list[Any]) -> Iterator[tuple[str, bytes]]:
         for kind, run in itertools.groupby(messages, type):
@@ -136,6 +202,9 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
 
 
 def _after_fork() -> None:
+    _FORK_LOCK.release()
+    for watch in _WATCHES:
+        watch.cut()  # a copy of the socket would hide the parent's end
     for publisher in _OPEN_PUBLISHERS:
         publisher._is_sending = False  # the next publish() notices the new process
 
@@ -145,7 +214,8 @@ def _flush_at_exit(is_final: bool = True) -> None:
     for publisher in list(_OPEN_PUBLISHERS):
         limit = min(max(publisher._patience, _EXIT_WAIT_MIN_S), threading.TIMEOUT_MAX / 2)
         try:
-            publisher._flush(started + limit - time.monotonic(), and_close=is_final)
+            publisher._is_closed |= is_final
+            publisher._flush_and_end_watches(started + limit)
         except SottoError as error:
             _OPEN_PUBLISHERS.discard(publisher)
             print(f"sotto_client: queued messages may be lost: {error}", file=sys.stderr)
@@ -164,7 +234,8 @@ def _flush_multiprocessing_child(after: threading.Thread | None = None) -> None:
     _flush_at_exit(is_final=False)
 
 
-os.register_at_fork(after_in_child=_after_fork)
+os.register_at_fork(before=_FORK_LOCK.acquire, after_in_parent=_FORK_LOCK.release,
+                    after_in_child=_after_fork)
 atexit.register(_flush_at_exit)
 # No public hook runs in every such child. concurrent.futures uses this one too.
 with contextlib.suppress(AttributeError, RuntimeError):

@@ -71,6 +71,7 @@ class Answers(NamedTuple):
 class SottoError(Exception):
     """A failed call, with its error `code`, description (`what`), cause (`why`) and fix (`do`)."""
     _status = 0  # of the HTTP response, if there was one
+    _is_lasting = False  # an API_BUSY that lasts until another client ends
 
     def __init__(self, code: str, what: str, why: str = "", do: str = "") -> None:
         super().__init__(f"{code}: {what}")

@@ -117,7 +117,7 @@ class Subscription(Iterator[TopicItem], contextlib.AbstractContextManager["Subsc
         return item
 
     def _patience_for(self, error: SottoError) -> float:
-        if error.code == "API_BUSY" and b"\nsotto-limit:" not in self._connection.head:
+        if error.code == "API_BUSY" and not error._is_lasting:
             return max(SILENCE_S, self._patience if self._has_streamed else 0)
         return self._patience if self._has_streamed and error.code in PASSING else 0
 

@@ -29,6 +29,7 @@
 #include "cmd/server/services/check_address.h"
 #include "cmd/server/services/service_json.h"
 #include "cmd/server/services/service_registry.h"
+#include "cmd/server/topics/watched_publishers.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/group_rule.h"
@@ -770,7 +771,7 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
   // The server answers these itself if its backend has leases and topics.
   if (IsLeaseRoute(target.route))
     return Problem(404, codes::kApiUnknownCall, "sottod has no leases");
-  if (target.route == &api::kPostTopic) {
+  if (target.route == &api::kPostTopic || IsPublisherRoute(target.route)) {
     return Problem(404, codes::kApiUnknownCall, "sottod has no topics");
   }
   for (const Binding& binding : kBindings) {

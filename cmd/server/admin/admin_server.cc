@@ -165,7 +165,11 @@ class AdminServer::Impl final {
     }
     // Topics have their own limits, so their connections do not count here.
     bool ReserveSlowCall(HttpCall& call, size_t calls_max) const {
-      return call.ReserveWait(calls_max + topics.reserved());
+      const size_t watched =
+          level == api::Permission::kRead
+              ? 0
+              : server->options_.publishers->size(level == api::Permission::kApp);
+      return call.ReserveWait(calls_max + topics.reserved() + watched);
     }
 
     Impl* const server;
@@ -205,6 +209,7 @@ class AdminServer::Impl final {
   void RefusePublishers() {
     operators_.topics.RefusePublishers();
     applications_.topics.RefusePublishers();
+    options_.publishers->RefuseFinish();
   }
 
   bool Stop(std::chrono::milliseconds grace) {
@@ -217,6 +222,7 @@ class AdminServer::Impl final {
       applications_.topics.Stop();
     });
     http_.Stop(grace);
+    options_.publishers->Stop();
     state_watch_.reset();
     socket_.reset();
     options_.view_socket.reset();
@@ -329,6 +335,9 @@ void AdminServer::Impl::Serve(Clients& clients, HttpRequest http, Call call) {
   }
   if (route == &api::kGetTopic && !http.is_head && backend_->state() != nullptr) {
     return clients.topics.Subscribe(*backend_->state(), request, call);
+  }
+  if (IsPublisherRoute(route) && backend_->state() != nullptr) {
+    return options_.publishers->Serve(*backend_, request, call);
   }
   if (IsLeaseRoute(route) && backend_->cluster().leases() != nullptr) {
     return ServeLeases(clients, *backend_->cluster().leases(), request, std::move(call));

@@ -22,6 +22,7 @@
 #include "cmd/server/apps/stream_quota.h"
 #include "cmd/server/event_ring.h"
 #include "cmd/server/topics/subscriber_pool.h"
+#include "cmd/server/topics/watched_publishers.h"
 
 namespace sotto {
 
@@ -41,6 +42,7 @@ class AdminServer {
     StreamQuota* app_streams = nullptr;        // borrowed; null: applications share streams_max
     std::shared_ptr<SubscriberPool> admin_subscribers = std::make_shared<SubscriberPool>();
     std::shared_ptr<SubscriberPool> app_subscribers = std::make_shared<SubscriberPool>();
+    std::shared_ptr<WatchedPublishers> publishers = std::make_shared<WatchedPublishers>();
   };
 
   // Begins to accept on `socket`, which others may have connected to before.

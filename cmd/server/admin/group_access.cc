@@ -38,7 +38,7 @@ std::string_view RefusedActionOf(const api::Route& route) {
 
 LimitedAccess LimitedAccessOf(const api::Route& route) {
   if (IsRouteIn(route, {&api::kPostTopic, &api::kGetTopic, &api::kPostEvent, &api::kPostQuery,
-                        &api::kPostLeaseAcquire, &api::kPostLeaseRenew})) {
+                        &api::kPostLeaseAcquire, &api::kPostLeaseRenew, &api::kPostPublisher})) {
     return LimitedAccess::kByNode;
   }
   if (IsRouteIn(route, {&api::kPostService, &api::kPostKeyVerify}))
@@ -52,7 +52,8 @@ LimitedAccess LimitedAccessOf(const api::Route& route) {
                         &api::kPostState, &api::kPostServiceRemove, &api::kPostServiceDrain,
                         &api::kPostServiceUndrain, &api::kPostHostDrain, &api::kPostHostUndrain,
                         &api::kPostServicePass, &api::kPostServiceFail, &api::kPostRenderReport,
-                        &api::kPostVipReport, &api::kPostLeaseRelease});
+                        &api::kPostVipReport, &api::kPostLeaseRelease, &api::kPostPublisherClose,
+                        &api::kPostFinish});
   return reads || is_local ? LimitedAccess::kOpen : LimitedAccess::kUndecided;
 }
 

@@ -29,12 +29,12 @@ HttpResponse TopicProblem(const absl::Status& status) {
   return Problem(503, codes::kApiBusy, "sottod is stopping; the request had no effect");
 }
 
+}  // namespace
+
 bool HasClientGone(HttpCall& call) {
   pollfd client{call.socket(), 0, 0};
-  return poll(&client, 1, 0) == 1 && (client.revents & POLLHUP) != 0;
+  return client.fd < 0 || (poll(&client, 1, 0) == 1 && (client.revents & POLLHUP) != 0);
 }
-
-}  // namespace
 
 void TopicRoutes::RefusePublishers() {
   const std::lock_guard lock(publish_mutex_);

@@ -22,6 +22,9 @@
 
 namespace sotto {
 
+// Whether the connection is closed, even if the server's thread has not noticed that yet.
+bool HasClientGone(HttpCall& call);
+
 class TopicRoutes {
  public:
   explicit TopicRoutes(std::shared_ptr<HttpLoop> loop, std::shared_ptr<SubscriberPool> subscribers =

@@ -103,14 +103,27 @@ TEST(ApiPermission, DependsOnTheRoute) {
                 "GET /v1/leases",         "GET /v1/state",           "GET /v1/state/stream",
                 "GET /v1/services",       "GET /v1/services/stream", "GET /v1/owner",
                 "GET /v1/groups",         "GET /v1/evictions",       "GET /v1/vips"}));
-  EXPECT_EQ(
-      RoutesThatNeed(Permission::kApp),
-      (std::set<std::string>{
-          "POST /v1/event", "POST /v1/query", "POST /v1/topics/{name}", "GET /v1/topics/{name}",
-          "GET /v1/rtt", "POST /v1/state", "GET /v1/services/local", "POST /v1/services",
-          "POST /v1/services/remove", "POST /v1/services/drain", "POST /v1/services/undrain",
-          "POST /v1/services/pass", "POST /v1/services/fail", "POST /v1/render/report",
-          "POST /v1/leases/acquire", "POST /v1/leases/renew", "POST /v1/leases/release"}));
+  EXPECT_EQ(RoutesThatNeed(Permission::kApp),
+            (std::set<std::string>{"POST /v1/event",
+                                   "POST /v1/query",
+                                   "POST /v1/topics/{name}",
+                                   "GET /v1/topics/{name}",
+                                   "GET /v1/rtt",
+                                   "POST /v1/state",
+                                   "GET /v1/services/local",
+                                   "POST /v1/services",
+                                   "POST /v1/services/remove",
+                                   "POST /v1/services/drain",
+                                   "POST /v1/services/undrain",
+                                   "POST /v1/services/pass",
+                                   "POST /v1/services/fail",
+                                   "POST /v1/render/report",
+                                   "POST /v1/leases/acquire",
+                                   "POST /v1/leases/renew",
+                                   "POST /v1/leases/release",
+                                   "POST /v1/publishers",
+                                   "POST /v1/publishers/close",
+                                   "POST /v1/publishers/finish"}));
   EXPECT_EQ(RoutesThatNeed(Permission::kAdmin),
             (std::set<std::string>{
                 "POST /v1/vips/report", "POST /v1/host/drain", "POST /v1/host/undrain",

@@ -551,24 +551,57 @@ TEST_F(EmbeddedServer, AHundredRestartsWithWaitingClientsLeaveNothingBehind) {
   EXPECT_LE(CountEntries("/proc/self/fd"), descriptors);
 }
 
-TEST_F(EmbeddedServer, APublishThatTheApiRefusesCancelsFinish) {
-  SOTTO_ASSERT_OK(Start());
-  SOTTO_ASSERT_OK(lab_->AddNode({.name = "peer"}));
-  const auto peer = Server::Start({.config_file = lab_->File(1, "sottod.toml")});
-  SOTTO_ASSERT_OK(peer);
-  ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30)));
-  std::atomic<bool> is_gone = false;
-  const auto on_item = [&](const TopicItem& item) {
-    if (item.kind == item.kGap && item.reason == GapReason::kSenderGone) is_gone = true;
-  };
-  const auto subscription = (*peer)->agent().cluster().topics().Subscribe("news", on_item);
-  ASSERT_TRUE(Eventually([&] { return !node().topics().Subscribers("news").empty(); }));
+// Another server subscribes to "news".
+class WithSubscriber : public EmbeddedServer {
+ protected:
+  void SetUp() override {
+    ASSERT_NO_FATAL_FAILURE(EmbeddedServer::SetUp());
+    SOTTO_ASSERT_OK(Start());
+    SOTTO_ASSERT_OK(lab_->AddNode({.name = "peer"}));
+    auto peer = Server::Start({.config_file = lab_->File(1, "sottod.toml")});
+    SOTTO_ASSERT_OK(peer);
+    peer_ = *std::move(peer);
+    ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30)));
+    const auto on_item = [this](const TopicItem& item) {
+      if (item.kind == item.kGap && item.reason == GapReason::kSenderGone) is_gone_ = true;
+    };
+    subscription_ = peer_->agent().cluster().topics().Subscribe("news", on_item).value();
+    ASSERT_TRUE(Eventually([&] { return !node().topics().Subscribers("news").empty(); }));
+  }
+  void TearDown() override {
+    subscription_.reset();
+    peer_.reset();
+    EmbeddedServer::TearDown();
+  }
 
+  std::atomic<bool> is_gone_ = false;
+  std::unique_ptr<Server> peer_;
+  std::unique_ptr<TopicSubscription> subscription_;
+};
+
+TEST_F(WithSubscriber, APublishThatTheApiRefusesCancelsFinish) {
   node().topics().Finish();
   SOTTO_ASSERT_OK(server_->PrepareRestart(Seconds(30)));  // the API now refuses, as during a leave
   EXPECT_EQ(Post("/v1/topics/news", "a").status, 503);
   SOTTO_ASSERT_OK(server_->Leave(Seconds(30)));
-  EXPECT_TRUE(Eventually([&] { return is_gone.load(); }));
+  EXPECT_TRUE(Eventually([&] { return is_gone_.load(); }));
+}
+
+TEST_F(WithSubscriber, TheProgramCannotFinishWhileAClientsPublisherIsOpen) {
+  UnixHttp publisher(AdminPath());
+  publisher.Send(RequestText("/v1/publishers", "{}"));
+  ASSERT_TRUE(publisher.WaitFor("event: open"));
+  node().topics().Finish();
+  SOTTO_ASSERT_OK(server_->agent().Leave(Seconds(30)));
+  EXPECT_TRUE(Eventually([&] { return is_gone_.load(); }));
+}
+
+TEST_F(WithSubscriber, AClientCannotFinishForTheProgram) {
+  const HttpReply reply = Post("/v1/publishers/finish");
+  EXPECT_EQ(reply.status, 403);
+  EXPECT_THAT(reply.body, HasSubstr("Topics::Finish()"));
+  SOTTO_ASSERT_OK(server_->Leave(Seconds(30)));
+  EXPECT_TRUE(Eventually([&] { return is_gone_.load(); }));
 }
 
 // The program holds its mutex while it reads the metrics, and its callbacks take that mutex.

@@ -1,6 +1,8 @@
 // sotto topic: publishes messages to a topic and prints those of a topic, one per line.
+#include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/json/object.hpp>
 #include <cerrno>
 #include <chrono>
@@ -69,6 +71,51 @@ absl::StatusOr<std::string> ReadAvailableInput(std::istream& in) {
   return bytes;
 }
 
+// Has sottod report a gap if this process ends without Close(). Publishing also works unwatched.
+class PipelineWatch {
+ public:
+  PipelineWatch(ApiClient client, std::string topic)
+      : client_(std::move(client)), topic_(std::move(topic)) {
+    client_.set_timeout_s(std::min(client_.timeout_s(), kTimeoutS));
+  }
+
+  void KeepOpen() {
+    if (opened_) {
+      pollfd connection{opened_->connection.get(), POLLRDHUP, 0};
+      if (poll(&connection, 1, 0) <= 0) return;
+      opened_.reset();
+    }
+    if (std::chrono::steady_clock::now() < due_) return;
+    absl::StatusOr<ApiClient::OpenedPublisher> opened = client_.OpenPublisher({topic_});
+    if (opened.ok()) {
+      opened_ = *std::move(opened);
+    } else if (ErrorCode(opened.status()) != codes::kDaemonUnreachable) {
+      // COMPAT(0.9.0): such a sottod refuses with API_UNKNOWN_CALL, until it is upgraded.
+      due_ = std::chrono::steady_clock::now() + kCheckInterval;
+    }
+  }
+
+  // Opens the watch again if sottod restarts while standard input is idle.
+  void AwaitStandardInput() {
+    pollfd input{STDIN_FILENO, POLLIN, 0};
+    while (poll(&input, 1, static_cast<int>(kCheckInterval.count())) == 0) KeepOpen();
+  }
+
+  // After a failure, subscribers get a needless gap.
+  void Close() {
+    if (opened_) client_.Call(api::kPostPublisherClose, opened_->id).IgnoreError();
+  }
+
+ private:
+  static constexpr double kTimeoutS = 5;
+  static constexpr std::chrono::milliseconds kCheckInterval{1000};
+
+  ApiClient client_;
+  const std::string topic_;
+  std::optional<ApiClient::OpenedPublisher> opened_;
+  std::chrono::steady_clock::time_point due_;  // of the next attempt after a refusal
+};
+
 class TopicPublisher {
  public:
   TopicPublisher(Context& context, const ApiClient& client, std::string topic)
@@ -83,11 +130,14 @@ class TopicPublisher {
     // An empty batch checks that sottod runs. The first line may come only during a restart.
     SOTTO_RETURN_IF_ERROR(Send());
     survives_restarts_ = true;
+    watch_.emplace(client_, topic_).KeepOpen();
     std::string line;
     while (true) {
+      if (&in == &std::cin) watch_->AwaitStandardInput();
       SOTTO_ASSIGN_OR_RETURN(const std::string bytes, ReadAvailableInput(in));
       if (bytes.empty()) {
         if (!line.empty()) SOTTO_RETURN_IF_ERROR(PublishOne(line));
+        if (unconfirmed_.ok()) watch_->Close();
         return unconfirmed_;
       }
       std::string_view rest = bytes;
@@ -111,10 +161,11 @@ class TopicPublisher {
   }
 
   // Repeats the request only if sottod has not received it.
-  absl::StatusOr<api::Response<api::Published>> Post(const std::string& batch) const {
+  absl::StatusOr<api::Response<api::Published>> Post(const std::string& batch) {
     const std::chrono::duration<double> patience(context_.TimeoutOr(FollowOptions::kAwaySeconds));
     const auto deadline = std::chrono::steady_clock::now() + patience;
     while (true) {
+      if (watch_) watch_->KeepOpen();
       auto response = client_.Publish({topic_, /*batch=*/true}, batch);
       // The socket's directory gets its group only while sottod starts.
       const std::string code = ErrorCode(response.status());
@@ -145,6 +196,7 @@ class TopicPublisher {
   std::string batch_;
   api::Published total_;
   bool survives_restarts_ = false;
+  std::optional<PipelineWatch> watch_;  // while it reads lines
   absl::Status unconfirmed_;
 };
 
@@ -293,7 +345,8 @@ void AddTopic(Verb& root) {
       .Example("sotto topic publish cache user/17", "Publish one message");
   verb.Sub("publish", "Publish a message, or each line of standard input")
       .Details(
-          "While it reads lines, it waits up to 30 s (or --timeout) for a sottod that restarts.")
+          "While it reads lines, it waits up to 30 s (or --timeout) for a sottod that restarts. "
+          "If it ends before its input does, subscribers get a gap.")
       .Word("TOPIC", &flags->name, true, "Name of the topic, such as cache or app/sessions")
       .Word("MESSAGE", &flags->message, false, "The message (default: each line of standard input)")
       .Text("--file", &flags->file, "FILE",
