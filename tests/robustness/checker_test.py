@@ -245,6 +245,20 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(reported(fails, blocked({"h3"}, Traffic.UDP, at=0), has_http_checks=True),
                          set())
 
+    def test_a_restarted_node_repeats_a_check_unless_it_could_not_keep_its_state(self):
+        fails = together(MAJORITY_LOST, add(Period("h3", 50, State.CHECK_FAILS)), add(*(
+            Period(name, 55, State.STARTING, 56) for name in ("h0", "h1"))))
+        self.assertEqual(reported(fails, has_http_checks=True), {"dead_backends_are_not_served"})
+        for since, state in (54, State.WIPED), (0, State.DISK_FULL):
+            loss = add(*(Period(name, since, state, 55) for name in ("h0", "h1")))
+            self.assertEqual(reported(fails, loss, has_http_checks=True), set())
+
+    def test_an_unreached_backend_must_be_served_if_no_other_passes(self):
+        unreached = blocked({"h3"}, Traffic.UDP, at=0)
+        self.assertEqual(reported(lost({"h3"}, BUT_H3, BUT_H3), unreached, has_http_checks=True),
+                         {"needed_stale_backends_are_served"})
+        self.assertEqual(reported(MAJORITY_LOST, OMITS_H3, unreached, has_http_checks=True), set())
+
     def test_only_a_node_that_was_cut_off_while_it_started_may_stay_unready(self):
         silent = change(Lookup, "h0", END, served=set(), served_by_tag={})
         cut_off = blocked({"h0"}, Traffic.GOSSIP, at=NOW)

@@ -27,6 +27,7 @@ _STALE_AFTER_RETURN_S = 10
 _LOOK_BACK_S = 50
 _MARGIN_S = 3
 _SETTLE_S = 1.5
+_STORE_S = 5  # until the file last-served has a change
 _PING_S_PER_MEMBER = 2  # a node pings the members in turn, in a new order for each round
 
 _CANNOT_CONNECT = (State.DOWN, State.CLOCK_BEHIND, State.KEY_WITHHELD, State.EVICTED)
@@ -86,6 +87,9 @@ class _Moment:
             for view in views)
         self.has_minority = all(len(view.live) <= len(view.dead) for view in views)
 
+    def has_passing(self, tag: str) -> bool:
+        return not self.lookup.answer(tag).isdisjoint(self.lookup.alive | self.following.alive)
+
     def needs_no_stale(self, tag: str) -> bool:
         return self.has_majority and not self.alive.isdisjoint(self.lookup.answer(tag))
 
@@ -106,7 +110,8 @@ class _Series:
         self._has_http_checks = history.has_http_checks
         if history.has_http_checks:
             self._probe_s += round_trips.BACKEND_CHECK * history.round_trip_s
-        self._has_reached, self._reachable_since = False, math.inf
+        self._has_reached = self._has_stored_reach = False
+        self._reachable_since = self._storable_since = math.inf
         self._node, self._backend, self._tag = node, backend, tag
         self._reason: Reason | None = None
         self._is_enforced = self._has_answered = False
@@ -146,7 +151,7 @@ class _Series:
                          self._is_enforced and is_wrong)
 
     def _track_reach(self, moment: _Moment) -> None:
-        """A node repeats an HTTP check only where it has reached the member."""
+        """A node repeats an HTTP check only where it has reached the member, and stores that."""
         state, ends, now = moment.state, (self._node, self._backend), moment.lookup.at
         is_reachable = (self._backend in moment.alive and state.has_udp(*ends)
                         and not state.drops(*ends, Traffic.SOME)
@@ -154,8 +159,19 @@ class _Series:
         self._reachable_since = min(self._reachable_since, now) if is_reachable else math.inf
         self._has_reached |= now >= (
             self._reachable_since + _PING_S_PER_MEMBER * (len(moment.members) - 1))
-        self._has_reached &= not (state.has(self._node, State.STARTING)
-                                  or state.has(self._backend, State.RETURNING))
+        can_store = self._has_reached and self._has_answered and not (
+            state.has(self._node, State.DOWN, State.DISK_FULL)
+            or state.has(self._backend, State.WITHDRAWN))
+        self._storable_since = min(self._storable_since, now) if can_store else math.inf
+        self._has_stored_reach |= now >= self._storable_since + _STORE_S * self._patience
+        if state.has(self._backend, State.WITHDRAWN):
+            self._has_stored_reach = False  # the file drops the member's instance
+        if state.has(self._node, State.WIPED, State.RETURNING):
+            self._has_stored_reach = False
+        if state.has(self._backend, State.RETURNING):
+            self._has_reached = self._has_stored_reach = False
+        if state.has(self._node, State.STARTING):
+            self._has_reached = self._has_stored_reach
 
     def _expect(self, moment: _Moment) -> Expectation:
         state, node, backend = moment.state, self._node, self._backend
@@ -195,10 +211,13 @@ class _Series:
         throughout = self._timeline.throughout(moment.since, lookup.until)
         if self._refuses(throughout):
             return Expectation(Reason.REFUSING, self._probe_s)
-        if self._has_http_checks and not self._has_reached:
-            return Expectation()
-        if throughout.has(backend, State.CHECK_FAILS):
+        repeats_check = self._has_reached or not self._has_http_checks
+        if repeats_check and throughout.has(backend, State.CHECK_FAILS):
             return Expectation(Reason.FAILING, self._probe_s)
+        # An unchecked instance must outnumber the passing ones. The test cannot see which other
+        # instances are unchecked, so that is certain only if none passes.
+        if not repeats_check and moment.has_passing(self._tag):
+            return Expectation()
         if (moment.needs_stale(self._tag) and backend in lookup.dead & moment.following.dead
                 and not state.has(backend, *_MAY_CHANGE) and not self._fails_probe(state)
                 and not state.drops(node, backend, Traffic.SOME)):
