@@ -105,7 +105,11 @@ void DatagramPath::ReceivePacket(const Endpoint& from, const StatementRef& sende
   Packet packet;
   packet.messages = std::move(wire.messages);
   if (wire.clock != 0) clocks_.Learn(ReadClocks(), sender->subject, packet, wire.clock);
-  context_.reached().NoteReceived(sender->subject, from, packet);
+  if (const Endpoint* address = AddressOf(*sender)) {
+    const std::optional<Ping> challenge =
+        context_.reached().NoteReceived(SteadyNow(), sender->subject, *address, from, packet);
+    if (challenge) Send(*sender, EncodePacket({{*challenge}, {}}), false);
+  }
   std::vector<Hash256> missing;
   packet.statements = Verify(from, *sender, wire.statements, &missing);
   const Source source{sender->subject, sender->alive->boot_id, to_former};
@@ -267,8 +271,6 @@ void DatagramPath::Perform(const SendPacket& action) {
   }
   if (!Send(*action.to, plaintext, false)) {
     protocol.HandleSendFailed(SteadyNow(), action.to->subject);
-  } else if (const Endpoint* address = AddressOf(*action.to)) {
-    context_.reached().NoteSent(SteadyNow(), action.to->subject, *address, action.packet);
   }
 }
 

@@ -1,33 +1,40 @@
 #include "gossip/node/reached_addresses.h"
 
-#include <cstddef>
 #include <variant>
+
+#include "absl/status/statusor.h"
+#include "crypto/secure_random.h"
 
 namespace sotto {
 namespace {
 
-constexpr Duration kOpenPingAgeMax = Duration::Seconds(5);
-constexpr size_t kOpenPingsMax = 4'096;
+// A new challenge replaces the previous one, so this must exceed a round trip.
+constexpr Duration kChallengePause = Duration::Seconds(3);
 
 }  // namespace
 
-void ReachedAddresses::NoteSent(Instant now, const std::string& member, const Endpoint& to,
-                                const Packet& packet) {
-  for (const auto& message : packet.messages) {
-    const auto* ping = std::get_if<Ping>(&message);
-    if (ping != nullptr && pings_.size() < kOpenPingsMax) pings_[{member, ping->nonce}] = {to, now};
-  }
-}
-
-void ReachedAddresses::NoteReceived(const std::string& member, const Endpoint& from,
-                                    const Packet& packet) {
+std::optional<Ping> ReachedAddresses::NoteReceived(Instant now, const std::string& member,
+                                                   const Endpoint& address, const Endpoint& from,
+                                                   const Packet& packet) {
+  if (from.ip != address.ip || AddressOf(member) == Endpoint{from.ip, 0}) return std::nullopt;
+  const auto open = challenges_.find(member);
+  const bool is_open = open != challenges_.end();
+  bool has_ack = false;
   for (const auto& message : packet.messages) {
     const auto* ack = std::get_if<Ack>(&message);
     if (ack == nullptr) continue;
-    const auto ping = pings_.extract({member, ack->nonce});
-    // The nonce alone is not enough, because the probe also uses it over TCP and through relays.
-    if (ping && ping.mapped().to.ip == from.ip) NoteReached(member, from);
+    has_ack = true;
+    if (is_open && open->second.nonce == ack->nonce && open->second.to.ip == from.ip) {
+      challenges_.erase(open);
+      NoteReached(member, from);
+      return std::nullopt;
+    }
   }
+  if (!has_ack || (is_open && now < open->second.sent + kChallengePause)) return std::nullopt;
+  const absl::StatusOr<uint64_t> nonce = RandomSeed64();
+  if (!nonce.ok()) return std::nullopt;
+  challenges_[member] = {*nonce, address, now};
+  return Ping{*nonce};
 }
 
 void ReachedAddresses::NoteReached(const std::string& member, const Endpoint& address) {
@@ -36,8 +43,8 @@ void ReachedAddresses::NoteReached(const std::string& member, const Endpoint& ad
 
 void ReachedAddresses::Expire(Instant now,
                               const std::function<bool(const std::string&)>& is_known) {
-  std::erase_if(pings_,
-                [now](const auto& ping) { return now - ping.second.sent > kOpenPingAgeMax; });
+  std::erase_if(challenges_,
+                [now](const auto& entry) { return now >= entry.second.sent + kChallengePause; });
   std::erase_if(addresses_, [&is_known](const auto& entry) { return !is_known(entry.first); });
 }
 

@@ -2,7 +2,9 @@
 // address, so an advertised address alone does not show that it is the member's.
 //
 // A member is reached at an address if it completes a TLS handshake that this node dialed there. It
-// is also reached if it acknowledges a ping to that address from that address.
+// is also reached if it acknowledges a challenge, which is a ping with a secret nonce that is sent
+// once and only to that address. The protocol's pings prove nothing: their nonces are predictable,
+// and also travel over TCP and through relays.
 // Ownership: a value. Threads: the node's strand. Errors: none.
 #ifndef SOTTO_GOSSIP_NODE_REACHED_ADDRESSES_H_
 #define SOTTO_GOSSIP_NODE_REACHED_ADDRESSES_H_
@@ -12,7 +14,6 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
@@ -22,22 +23,25 @@ namespace sotto {
 
 class ReachedAddresses {
  public:
-  void NoteSent(Instant now, const std::string& member, const Endpoint& to, const Packet& packet);
-  void NoteReceived(const std::string& member, const Endpoint& from, const Packet& packet);
+  // `address` is where this node sends the member's datagrams. Returns a challenge that the caller
+  // must send there, if `packet` has an ack from that address and the member is not reached there.
+  std::optional<Ping> NoteReceived(Instant now, const std::string& member, const Endpoint& address,
+                                   const Endpoint& from, const Packet& packet);
   void NoteReached(const std::string& member, const Endpoint& address);
-  // Drops unanswered pings, and the members that are no longer known.
+  // Drops unanswered challenges, and the members that are no longer known.
   void Expire(Instant now, const std::function<bool(const std::string&)>& is_known);
 
   // The port is 0.
   std::optional<Endpoint> AddressOf(const std::string& member) const;
 
  private:
-  struct OpenPing {
+  struct Challenge {
+    uint64_t nonce = 0;
     Endpoint to;
     Instant sent;
   };
 
-  std::map<std::pair<std::string, uint64_t>, OpenPing> pings_;  // by member and nonce
+  std::map<std::string, Challenge> challenges_;
   std::map<std::string, Endpoint> addresses_;
 };
 

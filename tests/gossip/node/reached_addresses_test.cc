@@ -8,22 +8,51 @@
 namespace sotto {
 namespace {
 
-TEST(ReachedAddressesTest, OnlyTheMembersAckFromThePingedAddressCounts) {
-  const Endpoint pinged = *ParseEndpoint("10.0.0.1:7950"), other = *ParseEndpoint("10.0.0.2:7950");
-  ReachedAddresses reached;
-  const auto exchange = [&](const std::string& member, const Endpoint& from, uint64_t nonce) {
-    reached.NoteSent(Instant(), "a", pinged, {{Ping{7}}, {}});
-    reached.NoteReceived(member, from, {{Ack{.nonce = nonce}}, {}});
-    return reached.AddressOf(member);
-  };
-  EXPECT_FALSE(exchange("a", other, 7));
-  EXPECT_FALSE(exchange("a", pinged, 8));
-  EXPECT_FALSE(exchange("b", pinged, 7));
-  EXPECT_EQ(exchange("a", pinged, 7), ParseIp("10.0.0.1"));
-  reached.Expire(Instant(), [](const std::string&) { return true; });
-  EXPECT_TRUE(reached.AddressOf("a"));
-  reached.Expire(Instant(), [](const std::string&) { return false; });
-  EXPECT_FALSE(reached.AddressOf("a"));
+class ReachedAddressesTest : public testing::Test {
+ protected:
+  // The member advertises the address that its ack comes from.
+  std::optional<Ping> ReceiveAck(const std::string& member, const Endpoint& from, uint64_t nonce) {
+    return reached_.NoteReceived(now_, member, from, from, {{Ack{.nonce = nonce}}, {}});
+  }
+
+  const Endpoint own_ = *ParseEndpoint("10.0.0.1:7950");
+  const Endpoint other_ = *ParseEndpoint("10.0.0.2:7950");
+  Instant now_;
+  ReachedAddresses reached_;
+};
+
+TEST_F(ReachedAddressesTest, OnlyTheMembersAckOfItsChallengeCounts) {
+  const Ping challenge = ReceiveAck("a", own_, 7).value();
+  ReceiveAck("a", own_, 7);
+  ReceiveAck("b", own_, challenge.nonce);
+  EXPECT_FALSE(reached_.AddressOf("a"));
+  EXPECT_FALSE(reached_.AddressOf("b"));
+  EXPECT_FALSE(ReceiveAck("a", own_, challenge.nonce));
+  EXPECT_EQ(reached_.AddressOf("a"), ParseIp("10.0.0.1"));
+  EXPECT_FALSE(ReceiveAck("a", own_, 8));
+
+  reached_.Expire(now_, [](const std::string&) { return true; });
+  EXPECT_TRUE(reached_.AddressOf("a"));
+  reached_.Expire(now_, [](const std::string&) { return false; });
+  EXPECT_FALSE(reached_.AddressOf("a"));
+}
+
+TEST_F(ReachedAddressesTest, AChallengeToOneAddressProvesNoOther) {
+  const Ping challenge = ReceiveAck("a", own_, 7).value();
+  ReceiveAck("a", other_, challenge.nonce);
+  EXPECT_FALSE(reached_.AddressOf("a"));
+}
+
+TEST_F(ReachedAddressesTest, OnlyAnAckFromTheAdvertisedAddressCausesAChallenge) {
+  EXPECT_FALSE(reached_.NoteReceived(now_, "a", own_, other_, {{Ack{.nonce = 7}}, {}}));
+  EXPECT_FALSE(reached_.NoteReceived(now_, "a", own_, own_, {{Ping{7}}, {}}));
+}
+
+TEST_F(ReachedAddressesTest, ALostChallengeIsReplacedAfterAPause) {
+  const Ping lost = ReceiveAck("a", own_, 7).value();
+  EXPECT_FALSE(ReceiveAck("a", own_, 8));
+  now_ = now_ + Duration::Seconds(3);
+  EXPECT_NE(ReceiveAck("a", own_, 9).value().nonce, lost.nonce);
 }
 
 }  // namespace
