@@ -43,6 +43,17 @@ absl::Status CheckDocumentLimits(const StateEntries& entries) {
   return CheckStateLimit(subject, StateBytes(entries), "bytes", kStateBytesMax);
 }
 
+// A document that fitted in 0.9.0 must still fit, and its records had no checks.
+void DropSharedChecks(StateEntries& entries) {
+  for (auto& [key, record] : entries) {
+    if (!key.starts_with(kServiceKeyPrefix)) continue;
+    auto service = DecodeServiceRecord(key.substr(kServiceKeyPrefix.size()), record);
+    if (!service) continue;
+    service->check = {.kind = SharedCheck::Kind::kUnknown};
+    record = EncodeServiceRecord(*service);
+  }
+}
+
 absl::Status ReplaceVipCandidates(const StateEntries& candidates, StateEntries& entries) {
   std::erase_if(entries, [](const auto& entry) { return entry.first.starts_with(kVipKeyPrefix); });
   for (const auto& [lock, record] : candidates) {
@@ -87,6 +98,7 @@ absl::StatusOr<StateEntries> ApplyStateUpdate(const StateEntries& entries,
   if (update.vip_candidates) {
     SOTTO_RETURN_IF_ERROR(ReplaceVipCandidates(*update.vip_candidates, result));
   }
+  if (StateBytes(result) > kStateBytesMax) DropSharedChecks(result);
   SOTTO_RETURN_IF_ERROR(CheckDocumentLimits(result));
   return result;
 }

@@ -74,6 +74,23 @@ TEST(StateUpdateTest, EachLimitAllowsItsValueAndRefusesOneMore) {
   EXPECT_THAT(ApplyStateUpdate({}, {.offer = {Web(), Web()}}), HasCode("SERVICE_INVALID"));
 }
 
+TEST(StateUpdateTest, AFullDocumentDropsItsChecksInsteadOfAnInstance) {
+  const Service web{.name = "web", .port = 80, .check = {.kind = SharedCheck::Kind::kConnect}};
+  const auto offer_with_room = [&web](size_t room) {
+    const StateEntries filled{{"k", std::string(kStateBytesMax - 1 - room, 'x')}};
+    return ApplyStateUpdate(filled, {.offer = {web}});
+  };
+  const auto kind_with_room = [&](size_t room) {
+    return DecodeServiceRecord("web", offer_with_room(room)->at(ServiceKey("web")))->check.kind;
+  };
+  const size_t with_check = ServiceKey("web").size() + EncodeServiceRecord(web).size();
+  const size_t without_check = with_check - std::string_view("check=tcp 0\n").size();
+  ASSERT_TRUE(offer_with_room(without_check).ok());
+  EXPECT_EQ(kind_with_room(without_check), SharedCheck::Kind::kUnknown);
+  EXPECT_EQ(kind_with_room(with_check), SharedCheck::Kind::kConnect);
+  EXPECT_FALSE(offer_with_room(without_check - 1).ok());
+}
+
 TEST(ServiceRecordTest, EveryHealthRoundTripsAtTheSameLength) {
   Service service{"web", "web-1", "2001:db8::1", 8080, 256, {{"zone", "a=b/c"}, {"empty", ""}}};
   const size_t length = EncodeServiceRecord(service).size();
