@@ -17,6 +17,7 @@
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
+#include "gossip/node/leave_status.h"
 #include "gossip/node/log_queue.h"
 #include "gossip/node/loop_thread.h"
 #include "gossip/node/node_callbacks.h"
@@ -46,6 +47,10 @@ std::chrono::milliseconds Bounded(std::chrono::milliseconds timeout) {
                     std::chrono::milliseconds(std::chrono::hours(365 * 24)));
 }
 
+std::chrono::milliseconds TimeLeftUntil(Instant deadline) {
+  return Bounded(std::chrono::milliseconds((deadline - SteadyNow()).millis()));
+}
+
 // A promise that keeps the first result and ignores later ones.
 template <typename Result>
 class FirstResult {
@@ -73,6 +78,7 @@ class Node::Impl {
   absl::Status Start(NodeOptions options) {
     SOTTO_RETURN_IF_ERROR(options.Validate());
     embedder_io_ = options.io;
+    callbacks_io_ = options.post_callback ? nullptr : options.callbacks_io;
     merge_tags_ = options.merge_tags;
     merge_services_ = options.merge_services;
     if (options.io == nullptr) protocol_loop_.emplace("sotto-protocol");
@@ -162,6 +168,19 @@ class Node::Impl {
         "(io_context::run)");
   }
 
+  // Waits until every `done` of SendAsync has run, unless this thread may have to run them.
+  // The deadline protects a caller that holds a lock which they need.
+  void AwaitSendCallbacks(Instant deadline) {
+    if (MustNotBlock() || runner_->InCallback()) return;
+    if (callbacks_io_ != nullptr && callbacks_io_->get_executor().running_in_this_thread()) return;
+    Wait(TimeLeftUntil(deadline), absl::OkStatus(), [this](NodeParts& parts, auto done) {
+      if (!parts.messaging.owes_callbacks()) return done(absl::OkStatus());
+      parts.bus.driver().LimitSends({});  // a `done` may send again
+      runner_->Post([done] { done(absl::OkStatus()); });
+    }).IgnoreError();
+    Run([](NodeParts& parts) { parts.bus.driver().UnlimitSends(); });
+  }
+
   // This thread runs the embedder's loop, and may be the only one that does.
   bool MustNotBlock() const {
     return embedder_io_ != nullptr && embedder_io_->get_executor().running_in_this_thread();
@@ -197,6 +216,7 @@ class Node::Impl {
   std::shared_ptr<const NodeView> view_in_child_;
   TrustStoreRef trust_in_child_;
   asio::io_context* embedder_io_ = nullptr;
+  asio::io_context* callbacks_io_ = nullptr;
   decltype(NodeOptions::merge_tags) merge_tags_;
   decltype(NodeOptions::merge_services) merge_services_;
   std::stop_source waits_;
@@ -333,18 +353,24 @@ void Node::CheckRevocation(const std::string& member, const std::vector<Endpoint
 
 absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
+  const Instant deadline = SteadyNow() + timeout;
   // A caller that cannot wait may stop its loop next, so the announcement must not be delayed.
   const auto drain = impl_->MustNotBlock() ? std::chrono::milliseconds(0) : timeout / 2;
-  return impl_->Wait(timeout, absl::OkStatus(), [timeout, drain](NodeParts& parts, auto done) {
-    const Instant deadline = SteadyNow() + timeout;
-    parts.bus.driver().BeginLeave(drain, [&parts, deadline, done](const absl::Status& status) {
-      if (!status.ok()) return done(status);
-      const std::chrono::milliseconds left((deadline - SteadyNow()).millis());
-      parts.commands.Leave(left, [&parts, deadline, done](const absl::Status& result) {
-        parts.bus.driver().AwaitRevocation(deadline, [done, result] { done(result); });
+  const auto flushed = std::make_shared<absl::Status>();  // under the node lock
+  const auto leave = [timeout, drain, deadline, flushed](NodeParts& parts, auto done) {
+    parts.bus.driver().LimitSends(timeout / 2);
+    parts.bus.driver().BeginLeave(drain, [&parts, deadline, flushed, done](absl::Status status) {
+      if (absl::IsCancelled(status)) return done(status);
+      *flushed = std::move(status);
+      parts.commands.Leave(TimeLeftUntil(deadline), [&parts, deadline, done](absl::Status result) {
+        parts.bus.driver().EndLeave(deadline, [done, result = std::move(result)] { done(result); });
       });
     });
-  });
+  };
+  absl::Status announced = impl_->Wait(timeout, absl::OkStatus(), leave);
+  if (!announced.ok() && ErrorCode(announced) != codes::kLeaveTimeout) return announced;
+  impl_->AwaitSendCallbacks(deadline);
+  return impl_->Run([&](NodeParts&) { return LeaveStatus(*flushed, announced); });
 }
 
 void Node::SetEvicted(bool is_evicted) {
@@ -493,10 +519,7 @@ absl::Status Node::SendAsync(std::string_view member, std::string payload,
                              std::function<void(absl::Status)> done) {
   return impl_->Run([&](NodeParts& parts) {
     if (parts.context.stopped()) return absl::CancelledError("the node has stopped");
-    auto report = [runner = parts.context.runner(), done = std::move(done)](absl::Status status) {
-      if (done) runner->PostCall([done, status = std::move(status)] { done(status); });
-    };
-    return parts.messaging.Send(member, std::move(payload), Bounded(timeout), std::move(report));
+    return parts.messaging.SendAsync(member, std::move(payload), Bounded(timeout), std::move(done));
   });
 }
 

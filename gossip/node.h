@@ -380,8 +380,12 @@ class Node {
   void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses);
   // Says goodbye and waits until it was heard, or `timeout` passed (DEADLINE_EXCEEDED: it was still
   // sent). The node stays up, silent. Begun only: OK.
-  // If it can wait, it first flushes the topics for up to 2 s, or longer for far subscribers. That
-  // takes at most half of `timeout`.
+  // If it can wait, it first flushes the topics for up to 2 s, or longer for far subscribers, and
+  // waits for the messages of SendAsync(). That takes at most half of `timeout`. The remaining
+  // messages then fail, and new ones are refused until the leave has ended. Every `done` runs
+  // before it returns, unless it is called from a callback or cannot wait, or `timeout` passes.
+  // DEADLINE_EXCEEDED MESSAGE_TIMEOUT: the node has published, but has not learned who subscribes.
+  // It still leaves. Subscribers may have got neither the messages nor a gap.
   absl::Status Leave(std::chrono::milliseconds timeout);
   // For Agent: while it is set, topics and SendEvent fail with EVICTED.
   void SetEvicted(bool is_evicted);
@@ -451,7 +455,7 @@ class Node {
                     std::chrono::milliseconds timeout);
   // Send() without waiting. An error means that the message was not queued, and `done` is not
   // called. After OK, `done` runs once as a callback with the result of the delivery, unless the
-  // node is destroyed first. `done` may be null.
+  // node is destroyed first. Leave() waits for it. `done` may be null.
   absl::Status SendAsync(std::string_view member, std::string payload,
                          std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
   // Publish and subscribe. The reference is valid for as long as the node.

@@ -38,6 +38,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
+#include "gossip/node/leave_status.h"
 #include "gossip/protocol/event.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
@@ -225,7 +226,7 @@ absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds 
   // Stored first, so that the node does not rejoin after a crash during the leave.
   parts_.hosts->MarkLeft(true);
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
-  const absl::Status status = parts_.node->Leave(std::max(left, timeout / 4));
+  const absl::Status status = AnnouncementStatus(parts_.node->Leave(std::max(left, timeout / 4)));
   const bool unheard = absl::IsDeadlineExceeded(status);
   if (!status.ok() && !unheard) {
     parts_.hosts->MarkLeft(false);

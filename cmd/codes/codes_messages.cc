@@ -51,7 +51,8 @@ constexpr CodeInfo kMessagesPages[] = {
      "has just started."},
     {"MESSAGE_TIMEOUT", "The receiver did not acknowledge the message in time.",
      "The network or the receiving application is slow. The message may still have been "
-     "delivered.",
+     "delivered. Flush and Leave also report this if the node has published and has not reached "
+     "all members since it started.",
      "Check whether the receiver got the message before you send it again."},
     {"MESSAGE_TOO_LARGE", "The message is larger than 1 MiB.",
      "Direct messages and topic messages are limited to 1 MiB. A published batch is limited to "

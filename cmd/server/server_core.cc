@@ -20,6 +20,7 @@
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
+#include "gossip/node/leave_status.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
 
@@ -267,8 +268,8 @@ absl::Status ServerCore::Leave(std::chrono::milliseconds timeout) {
   backend_->state()->vips->AwaitHandover(/*for_restart=*/false);
   LogUnflushedTopics(FlushTopics(kLeaveFlushTimeout), *log_);
   absl::Status status = agent_->Leave(timeout);
-  if (!status.ok()) {
-    log_->Write({LogLevel::kWarn, "leave_unheard", {{"message", std::string(status.message())}}});
+  if (const absl::Status heard = AnnouncementStatus(status); !heard.ok()) {
+    log_->Write({LogLevel::kWarn, "leave_unheard", {{"message", std::string(heard.message())}}});
   }
   return status;
 }

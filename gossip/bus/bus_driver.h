@@ -104,10 +104,17 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   // The process did not run for this long. Step() detects the pauses that the node's clock shows.
   void OnPause(Duration lasted);
   // Refuses publishers from now on, and flushes within `timeout`. The end marks may take half as
-  // long again. Then it calls `done` under the node lock. Only a stop of the node is an error.
+  // long again. Beside the flush, it waits for the messages of Send(). Then it calls `done` under
+  // the node lock. CANCELLED: the node has stopped. MESSAGE_TIMEOUT: subscribers may get neither
+  // the messages nor a gap, and the leave continues.
   void BeginLeave(std::chrono::milliseconds timeout, const std::function<void(absl::Status)>& done);
-  // If a refused publish has revoked the end marks, waits briefly for that. Then it calls `then`.
-  void AwaitRevocation(Instant end, const std::function<void()>& then);
+  // Call it after the announcement. Until `end`, it waits for newer messages of Send(), and briefly
+  // for a revocation of the end marks. Then it ends the limit on Send(), and calls `then`.
+  void EndLeave(Instant end, const std::function<void()>& then);
+  // Call it before BeginLeave(). Messages of Send() that are unconfirmed after `timeout` fail, and
+  // later ones are refused.
+  void LimitSends(std::chrono::milliseconds timeout);
+  void UnlimitSends();
   void OnLeft();
   void SetEvicted(bool is_evicted);
   void ExpectMembersFor(std::chrono::milliseconds time);  // see Node
@@ -154,6 +161,8 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   bool HasUnmetMembers();
   // Whether this node has published, and does not know yet who subscribes.
   bool LacksSubscribers();
+  // MESSAGE_TIMEOUT if LacksSubscribers().
+  absl::Status CheckSubscribersKnown();
   // Holds once everything that was published before this call is acknowledged.
   std::function<bool()> FlushCondition();
   void AwaitSubscriptions(std::chrono::milliseconds timeout);
@@ -170,7 +179,11 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   // A step of the leave. `then` runs when `condition` holds, after `wait`, at `end`, or at a stop.
   void ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
                      std::function<void()> then);
+  void AwaitSends(Instant end, std::function<void()> then);
+  // The result of the leave's flush.
+  absl::Status CheckLeaveFlush();
   void SendEndMarks(Instant end, const std::function<void()>& then);
+  void AwaitRevocation(Instant end, const std::function<void()>& then);
 
   // bus_driver.cc
   // Gives the machine the current time and member list.
@@ -243,6 +256,7 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   bool has_reported_loss_ = false;  // the subscribers need that gap as they need a message
   std::atomic<bool> has_awaited_start_{false};  // only the first Publish() waits for subscriptions
   std::map<uint64_t, std::function<void(absl::Status)>> sends_;  // each `done`, by message id
+  Instant sends_end_at_ = Instant::Never();                      // set by LimitSends()
 };
 
 }  // namespace sotto

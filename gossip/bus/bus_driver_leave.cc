@@ -41,9 +41,40 @@ void BusDriver::BeginLeave(std::chrono::milliseconds timeout,
   if (!local_.membership().ok()) return done(absl::OkStatus());
   // A frozen subscriber can use up the flush's time, and the others still need their marks.
   const Instant end = Deadline(std::min(timeout, kWaitMax) * 3 / 2);
-  ContinueLeave(FlushCondition(), bus::kDrainWait, Deadline(timeout), [this, end, done] {
-    SendEndMarks(end, [this, done] { done(is_stopped_ ? NodeStopped() : absl::OkStatus()); });
-  });
+  const auto send_marks = [this, end, done] {
+    SendEndMarks(end, [this, done, flushed = CheckLeaveFlush()] {
+      done(is_stopped_ ? NodeStopped() : flushed);
+    });
+  };
+  const Instant flush_end = Deadline(timeout);
+  ContinueLeave(FlushCondition(), bus::kDrainWait, flush_end,
+                [this, flush_end, send_marks] { AwaitSends(flush_end, send_marks); });
+}
+
+// A subscriber that knows this process gets a gap for what it misses, so a slow one is no error.
+absl::Status BusDriver::CheckLeaveFlush() {
+  if (is_stopped_ || !local_.membership().ok()) return absl::OkStatus();
+  // Until the node has started, the machine searches even if there is nobody to find.
+  const bool is_starting = !host_.Membership().own_alive();
+  if (is_starting && !host_.ExpectsMembers() && !HasUnmetMembers()) return absl::OkStatus();
+  return CheckSubscribersKnown();
+}
+
+void BusDriver::AwaitSends(Instant end, std::function<void()> then) {
+  if (is_stopped_ || sends_.empty() || host_.Now() >= end) return then();
+  waiters_[next_waiter_++] = {[this] { return sends_.empty(); }, std::move(then), true,
+                              [end] { return end; }};
+  StepLater();
+}
+
+void BusDriver::EndLeave(Instant end, const std::function<void()>& then) {
+  const std::lock_guard lock(*lock_);
+  const auto finish = [this, then] {
+    UnlimitSends();
+    then();
+  };
+  // The revocation comes last, because a publish can be refused during the other wait.
+  AwaitSends(end, [this, end, finish] { AwaitRevocation(end, finish); });
 }
 
 void BusDriver::ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
@@ -64,7 +95,6 @@ void BusDriver::SendEndMarks(Instant end, const std::function<void()>& then) {
 }
 
 void BusDriver::AwaitRevocation(Instant end, const std::function<void()>& then) {
-  const std::lock_guard lock(*lock_);
   if (is_stopped_ || promise_ != Promise::kRevoked) return then();
   promise_ = Promise::kNone;
   const auto has_arrived = [this] { return machine_.AreEndMarksAcknowledged(); };

@@ -118,6 +118,20 @@ bool BusDriver::LacksSubscribers() {
   return Machine().AwaitsSubscriptions() || HasUnmetMembers();
 }
 
+absl::Status BusDriver::CheckSubscribersKnown() {
+  if (!LacksSubscribers()) return absl::OkStatus();
+  if (HasUnmetMembers()) {
+    return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
+                      "the published messages may not have arrived: the database lists other "
+                      "running nodes, but this node has reached none; check TCP and UDP on the "
+                      "gossip port");
+  }
+  return CodedError(
+      absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
+      "the published messages may not have arrived: this node has not reached all members since "
+      "it started; check its seed addresses and TCP on the gossip port");
+}
+
 std::function<bool()> BusDriver::FlushCondition() {
   // The start phase adds its backlog to the queues, so the position is taken after it.
   const auto position = std::make_shared<std::optional<bus::Machine::Position>>();
@@ -141,18 +155,7 @@ absl::Status BusDriver::Flush(std::chrono::milliseconds timeout) {
   // To an evicted node, the subscribers look dead.
   if (leave_ != Leave::kDone) SOTTO_RETURN_IF_ERROR(local_.membership());
   if (is_flushed()) return absl::OkStatus();
-  if (HasUnmetMembers()) {
-    return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
-                      "the published messages may not have arrived: the database lists other "
-                      "running nodes, but this node has reached none; check TCP and UDP on the "
-                      "gossip port");
-  }
-  if (machine_.AwaitsSubscriptions()) {
-    return CodedError(
-        absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
-        "the published messages may not have arrived: this node has not reached all members since "
-        "it started; check its seed addresses and TCP on the gossip port");
-  }
+  SOTTO_RETURN_IF_ERROR(CheckSubscribersKnown());
   return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
                     "a subscribing member has not acknowledged the published messages in time");
 }

@@ -73,8 +73,12 @@ absl::Status BusDriver::Send(const MemberInfo& to, std::string payload,
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
   UpdateMachine();
-  const uint64_t id =
-      machine_.Send(BusMemberOf(to), std::move(payload), now_ + std::min(timeout, kSendTimeoutMax));
+  if (now_ >= sends_end_at_) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
+                      "the message was not sent, because this node is leaving the cluster");
+  }
+  const Instant deadline = std::min(now_ + std::min(timeout, kSendTimeoutMax), sends_end_at_);
+  const uint64_t id = machine_.Send(BusMemberOf(to), std::move(payload), deadline);
   if (id == 0) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kMessagesExhausted,
                       absl::StrCat("the send queue is full: too many messages are waiting for ",
@@ -83,6 +87,20 @@ absl::Status BusDriver::Send(const MemberInfo& to, std::string payload,
   sends_.emplace(id, std::move(done));
   StepSoon();
   return absl::OkStatus();
+}
+
+void BusDriver::LimitSends(std::chrono::milliseconds timeout) {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_) return;
+  sends_end_at_ = Deadline(timeout);
+  if (sends_.empty()) return;
+  Machine().LimitSendDeadlines(sends_end_at_);
+  Step();
+}
+
+void BusDriver::UnlimitSends() {
+  const std::lock_guard lock(*lock_);
+  sends_end_at_ = Instant::Never();
 }
 
 void BusDriver::Perform(const bus::DeliverMessage& action) {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -88,6 +89,23 @@ absl::Status AppMessaging::Send(std::string_view member, std::string payload,
                               context_.stats().messages_delivered += status.ok();
                               done(std::move(status));
                             });
+}
+
+absl::Status AppMessaging::SendAsync(std::string_view member, std::string payload,
+                                     std::chrono::milliseconds timeout,
+                                     std::function<void(absl::Status)> done) {
+  if (!done) return Send(member, std::move(payload), timeout, [](const absl::Status&) {});
+  auto report = [runner = context_.runner(), owed = owed_callbacks_,
+                 done = std::move(done)](const absl::Status& status) {
+    if (absl::IsCancelled(status)) return;  // the node is being destroyed
+    runner->PostCall([owed, done, status] {
+      const absl::Cleanup count = [&owed] { --*owed; };  // `done` may throw
+      done(status);
+    });
+  };
+  SOTTO_RETURN_IF_ERROR(Send(member, std::move(payload), timeout, std::move(report)));
+  ++*owed_callbacks_;
+  return absl::OkStatus();
 }
 
 absl::Status AppMessaging::SendDatagram(std::string_view member, std::string_view payload) {

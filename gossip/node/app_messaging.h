@@ -5,6 +5,7 @@
 #ifndef SOTTO_GOSSIP_NODE_APP_MESSAGING_H_
 #define SOTTO_GOSSIP_NODE_APP_MESSAGING_H_
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -33,6 +34,11 @@ class AppMessaging {
   // An error means that the message was not queued. `done` is then not called.
   absl::Status Send(std::string_view member, std::string payload, std::chrono::milliseconds timeout,
                     std::function<void(absl::Status)> done);
+  // Send() with a `done` of the application, which runs as a callback and may be null.
+  absl::Status SendAsync(std::string_view member, std::string payload,
+                         std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
+  // Whether such a `done` has yet to return.
+  bool owes_callbacks() const { return *owed_callbacks_ > 0; }
   absl::Status SendDatagram(std::string_view member, std::string_view payload);
   void SendLeaseDatagram(std::string_view member, std::string payload);
   void Ping(std::string_view member, std::chrono::milliseconds timeout, PingCallback done);
@@ -56,6 +62,8 @@ class AppMessaging {
   const std::shared_ptr<DatagramReceiver> datagrams_;
   const decltype(NodeOptions::on_lease_datagram) on_lease_datagram_;
   std::vector<std::shared_ptr<PendingPing>> pings_;
+  // Shared with the queued callbacks.
+  const std::shared_ptr<std::atomic<int>> owed_callbacks_ = std::make_shared<std::atomic<int>>(0);
 };
 
 }  // namespace sotto

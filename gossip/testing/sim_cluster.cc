@@ -512,16 +512,11 @@ void SimCluster::Restart(uint32_t node) {
   impl_->Restart(node);
 }
 
-void SimCluster::Leave(uint32_t node) {
+void SimCluster::Leave(uint32_t node, std::function<void(absl::Status)> done) {
   impl_->CheckNode(node);
   impl_->LogFault("leave " + Name(node));
   if (!running(node)) return;
-  impl_->bus().At(node).BeginLeave(std::chrono::milliseconds::max(),
-                                   [this, node](const absl::Status& status) {
-                                     if (!status.ok()) return;
-                                     impl_->world().Leave(node);
-                                     impl_->bus().At(node).OnLeft();
-                                   });
+  impl_->bus().Leave(node, std::move(done));
 }
 
 void SimCluster::Pause(uint32_t node) {

@@ -74,7 +74,10 @@ class SimCluster {
   // With its boot number kept on disk, as sottod does; a running process is killed first.
   void Restart(uint32_t node);
   // The node leaves the cluster. running() stays true, so use Restart() to start it again.
-  void Leave(uint32_t node);
+  // It first waits up to 5 s for the messages of SendAsync, and fails the rest. After their
+  // callbacks, `done` gets the result of Node::Leave: OK or MESSAGE_TIMEOUT. It does not run if the
+  // process ends first.
+  void Leave(uint32_t node, std::function<void(absl::Status)> done = nullptr);
   // As SIGSTOP and SIGCONT: the node neither hears nor speaks, and its callbacks wait.
   void Pause(uint32_t node);
   void Resume(uint32_t node);

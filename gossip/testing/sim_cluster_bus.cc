@@ -16,8 +16,9 @@ namespace {
 
 constexpr Duration kStreamRetry = Duration::Millis(20);
 constexpr Duration kDialTimeout = Duration::Seconds(3);
-constexpr int kTripsBeforeBusOpen = 3;  // TCP, TLS and the preambles
-constexpr size_t kSocketWrites = 4;     // a socket's buffer takes this many writes
+constexpr std::chrono::seconds kLeaveSendTimeout{5};  // half of a leave's timeout of 10 s
+constexpr int kTripsBeforeBusOpen = 3;                // TCP, TLS and the preambles
+constexpr size_t kSocketWrites = 4;                   // a socket's buffer takes this many writes
 
 }  // namespace
 
@@ -292,6 +293,19 @@ absl::Status SimBus::Send(uint32_t node, std::string_view member, std::string pa
       [runner = Runner(node).shared_from_this(), done = std::move(done)](absl::Status status) {
         if (done) runner->PostCall([done, status = std::move(status)] { done(status); });
       });
+}
+
+void SimBus::Leave(uint32_t node, std::function<void(absl::Status)> done) {
+  At(node).LimitSends(kLeaveSendTimeout);
+  const auto announce = [this, node, done = std::move(done)](const absl::Status& flushed) {
+    if (absl::IsCancelled(flushed)) return;
+    world_.Leave(node);
+    At(node).OnLeft();
+    At(node).EndLeave(world_.now() + kLeaveSendTimeout, [this, node, done, flushed] {
+      if (done) Runner(node).PostCall([done, flushed] { done(flushed); });
+    });
+  };
+  At(node).BeginLeave(std::chrono::milliseconds::max(), announce);
 }
 
 BusDriver& SimBus::At(uint32_t node) { return processes_[node]->driver(); }

@@ -36,6 +36,8 @@ class SimBus {
   // As Node::SendAsync, for a running node, but it does not check the sender's group rule.
   absl::Status Send(uint32_t node, std::string_view member, std::string payload,
                     std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
+  // As SimCluster::Leave, for a running node.
+  void Leave(uint32_t node, std::function<void(absl::Status)> done);
   BusDriver& At(uint32_t node);
   CallbackRunner& Runner(uint32_t node);
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -630,6 +631,57 @@ TEST_F(ClientLossTest, ACancelledFinishMakesTheLeaveAGap) {
   EXPECT_EQ(Lines{world_.name(0) + ":sender_gone"}, ReadAfter(EventKind::kLeft));
   bus_.At(0).Finish();
   EXPECT_FALSE(bus_.At(0).IsFinished());
+}
+
+class SimLeaveTest : public SimTopicsTest {
+ protected:
+  // n0 leaves. The result is the code of the leave's status.
+  std::string Leave() {
+    std::optional<absl::Status> result;
+    cluster_.Leave(0, [&](const absl::Status& status) { result = status; });
+    EXPECT_TRUE(cluster_.RunUntil([&] { return result.has_value(); }, 10s));
+    return result ? ErrorCode(*result) : "unfinished";
+  }
+
+  void RestartBehindACut() {
+    cluster_.Partition({{0}, {1, 2}});
+    cluster_.Restart(0);
+  }
+};
+
+TEST_F(SimLeaveTest, APublisherThatMetNobodyFailsAndStillLeaves) {
+  RestartBehindACut();
+  ASSERT_TRUE(Publish(0, "x").ok());
+  cluster_.topics(0).Finish();
+  EXPECT_EQ("MESSAGE_TIMEOUT", Leave());
+  EXPECT_TRUE(cluster_.RunUntil([&] { return cluster_.View(0)->standing.left; }, 5s));
+}
+
+TEST_F(SimLeaveTest, ANodeThatPublishedNothingSucceeds) {
+  RestartBehindACut();
+  EXPECT_EQ("", Leave());
+}
+
+TEST_F(SimLeaveTest, ASlowSubscriberDoesNotFailIt) {
+  const auto subscription = Subscribe(1);
+  cluster_.RunFor(20s);
+  cluster_.Pause(1);
+  ASSERT_TRUE(Publish(0, "x").ok());
+  EXPECT_EQ("", Leave());
+}
+
+TEST_F(SimLeaveTest, WaitsForMessagesAndFailsTheRest) {
+  for (const uint32_t node : {1u, 2u}) cluster_.OnMessage(node, [](const ReceivedMessage&) {});
+  cluster_.Pause(2);
+  Lines results;
+  for (const std::string member : {"n1", "n2"}) {
+    const auto done = [&, member](const absl::Status& status) {
+      results.push_back(member + (status.ok() ? " delivered" : " failed"));
+    };
+    ASSERT_TRUE(cluster_.SendAsync(0, member, "x", 30s, done).ok());
+  }
+  EXPECT_EQ("", Leave());
+  EXPECT_EQ((Lines{"n1 delivered", "n2 failed"}), results);
 }
 
 TEST_F(FarTopicsTest, AFinishedLeaveIsNoGap) {

@@ -440,6 +440,10 @@ uint64_t Machine::Send(const Member& to, std::string payload, Instant deadline) 
   return id;
 }
 
+void Machine::LimitSendDeadlines(Instant deadline) {
+  for (const auto& [session, peer] : active_) peer->out.sends.LimitDeadlines(deadline);
+}
+
 void Machine::Finish(const Peer& peer, const std::vector<Receipt>& receipts,
                      const std::string& why) {
   for (const Receipt& receipt : receipts) {

@@ -145,6 +145,8 @@ class Machine {
 
   // Returns the message's id, or 0 if too many messages wait.
   uint64_t Send(const Member& to, std::string payload, Instant deadline);
+  // No waiting message expires after `deadline`.
+  void LimitSendDeadlines(Instant deadline);
   void FinishMessage(const Ticket& ticket, Outcome outcome);
 
   // Another node has dialed. Nothing: close the stream.

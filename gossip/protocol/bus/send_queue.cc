@@ -25,6 +25,11 @@ bool SendQueue::Remove(uint64_t id) {
   return true;
 }
 
+void SendQueue::LimitDeadlines(Instant deadline) {
+  deadline_ = std::min(deadline_, deadline);
+  for (auto& [id, waiting] : waiting_) waiting.deadline = std::min(waiting.deadline, deadline);
+}
+
 std::vector<Receipt> SendQueue::Expire(Instant now) {
   std::vector<Receipt> ended;
   if (now < deadline()) return ended;

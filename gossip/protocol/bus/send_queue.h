@@ -20,6 +20,8 @@ class SendQueue {
   void Add(Message message, Instant deadline);
   // False if the message is not waiting.
   bool Remove(uint64_t id);
+  // No waiting message expires after `deadline`.
+  void LimitDeadlines(Instant deadline);
   // These remove messages and return their outcomes.
   std::vector<Receipt> Expire(Instant now);
   std::vector<Receipt> FailWritten();
