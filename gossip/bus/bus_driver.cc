@@ -132,10 +132,19 @@ void BusDriver::OnEvent(const Event& event) {
   UpdateMembership();
 }
 
-void BusDriver::OnPause(Duration lasted) {
+void BusDriver::OnEndedProcesses(const DeliverEndedProcesses& ended) {
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return;
-  machine_.gap_rules().OnPause(host_.Now(), lasted);
+  bus::GapRules& rules = Machine().gap_rules();
+  for (const EndedProcess& process : ended.processes) rules.OnEnded(now_, process);
+  if (ended.missed_age) rules.OnEndsMissed(now_, *ended.missed_age);
+  StepLater();
+}
+
+void BusDriver::OnSuspended() {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_) return;
+  machine_.gap_rules().OnSuspended(host_.Now());
   DeliverRuleGaps();
 }
 
@@ -243,6 +252,7 @@ void BusDriver::RefreshMembers() {
   for (const MemberInfo& member : host_.Membership().Members(true)) {
     if (member.is_self || (member.claims->capabilities & kCapabilityBus) == 0) continue;
     members.push_back(BusMemberOf(member));
+    members.back().reports_ends = (member.claims->capabilities & kCapabilityEndedProcesses) != 0;
     if (member.owner) members.back().may_use_topic = TopicRuleOf(rules, member.owner->group);
   }
   machine_.SetMembers(members);

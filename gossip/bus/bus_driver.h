@@ -101,8 +101,9 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   void OnStateReady(bool is_ready);
   void OnRulesChanged();
   void OnQuery(const ReceivedQuery& query);
-  // The process did not run for this long. Step() detects the pauses that the node's clock shows.
-  void OnPause(Duration lasted);
+  void OnEndedProcesses(const DeliverEndedProcesses& ended);
+  // The host was suspended, which the node's clock does not show.
+  void OnSuspended();
   // Refuses publishers from now on, and flushes within `timeout`. The end marks may take half as
   // long again. Beside the flush, it waits for the messages of Send(). Then it calls `done` under
   // the node lock. CANCELLED: the node has stopped. MESSAGE_TIMEOUT: subscribers may get neither

@@ -39,6 +39,9 @@ struct ActionRouter {
   void operator()(const PingAnswered& action) const { parts.messaging.Perform(action); }
   void operator()(const DeliverDatagram& action) const { parts.messaging.Perform(action); }
   void operator()(const DeliverLeaseDatagram& action) const { parts.messaging.Perform(action); }
+  void operator()(const DeliverEndedProcesses& action) const {
+    parts.bus.driver().OnEndedProcesses(action);
+  }
   void operator()(const DeliverUserEvent& action) const { parts.views.Enqueue(action.event); }
   void operator()(const DeliverQuery& action) const {
     parts.bus.driver().OnQuery(action.query);
@@ -204,7 +207,7 @@ void NodeCore::CheckSuspended(const ClockReading& reading) {
   const Duration lasted = clocks_.TakeSuspended(reading);
   if (lasted == Duration()) return;
   context_.protocol().HandleSuspended(SteadyNow(), lasted);
-  parts_->bus.driver().OnPause(lasted);
+  parts_->bus.driver().OnSuspended();
   RunActions();
 }
 

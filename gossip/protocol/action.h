@@ -4,9 +4,11 @@
 
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "gossip/base/time.h"
 #include "gossip/protocol/event.h"
@@ -142,6 +144,13 @@ struct DeliverLeaseDatagram {
   std::string payload;
 };
 
+// For the bus machine. No age is greater than the true one.
+struct DeliverEndedProcesses {
+  std::vector<EndedProcess> processes{};
+  // Set if this node may never learn of some processes. They ended at least this long ago.
+  std::optional<Duration> missed_age{};
+};
+
 // Open a stream to `to`, and request the answer of `member` to the query. If `to` is another
 // member, it acts as a relay. A reply goes to HandleStreamAnswer, and a failure needs no report.
 struct SendStreamQuery {
@@ -161,7 +170,7 @@ struct StreamQueryStep {
 using Action = std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing,
                             SendStreamQuery, EmitEvent, MeasuredRtt, PingAnswered, DeliverDatagram,
                             DeliverUserEvent, DeliverQuery, QueryReplied, QueryEnded, LeaveFinished,
-                            StateChanged, StateReady, DeliverLeaseDatagram>;
+                            StateChanged, StateReady, DeliverLeaseDatagram, DeliverEndedProcesses>;
 
 }  // namespace sotto
 

@@ -6,6 +6,7 @@ namespace {
 // A field of eight fixed bytes with its tag, and the tag and length around the message.
 constexpr size_t kFixed64Bytes = 9;
 constexpr size_t kFrameBytes = 6;
+constexpr size_t kVarintBytes = 11;  // of 64 bits, with its tag
 
 struct SizeOf {
   size_t operator()(const Ping&) const { return kFrameBytes + kFixed64Bytes; }
@@ -27,6 +28,10 @@ struct SizeOf {
   }
   size_t operator()(const StateDelta& delta) const {
     return kFrameBytes + 2 * kFixed64Bytes + 10 + delta.set.size() + delta.unset.size();
+  }
+  size_t operator()(const EndedProcesses& ended) const {
+    return kFrameBytes + 3 * kVarintBytes +
+           (ended.entries.size() + ended.oldest.size()) * kEndedProcessBytesMax;
   }
 };
 

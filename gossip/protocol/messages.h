@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -79,8 +80,29 @@ struct LeaseDatagram {
   friend bool operator==(const LeaseDatagram&, const LeaseDatagram&) = default;
 };
 
+// A process of some member that has ended.
+struct EndedProcess {
+  BootId boot_id;
+  Duration age;              // since a member saw the end
+  bool is_presumed = false;  // it did not announce its leave, so it may still be running
+  friend bool operator==(const EndedProcess&, const EndedProcess&) = default;
+};
+inline constexpr Duration kEndedAgeMax = Duration::Hours(100 * 365 * 24);
+
+// A part of the sender's list of ended processes (ended/ended_exchange.h).
+struct EndedProcesses {
+  std::vector<EndedProcess> entries{};
+  uint64_t through = 0;    // the sender's number of the last entry; 0: nothing to confirm
+  uint64_t confirmed = 0;  // the `through` of the receiver's last message, or 0
+  // Set if the sender has dropped entries that the receiver has not confirmed: the youngest one's
+  // age, and the oldest entries that remain.
+  std::optional<Duration> dropped_age{};
+  std::vector<EndedProcess> oldest{};
+  friend bool operator==(const EndedProcesses&, const EndedProcesses&) = default;
+};
+
 using Message = std::variant<Ping, Ack, IndirectPing, Nack, WantOwner, AnswerReceipt, AppDatagram,
-                             StateDelta, LeaseDatagram>;
+                             StateDelta, LeaseDatagram, EndedProcesses>;
 
 // One datagram's content. Statements ride behind the messages.
 struct Packet {
@@ -94,6 +116,7 @@ size_t WireSizeMax(const Message& message);
 size_t WireSizeMax(const Statement& statement);
 inline constexpr size_t kPacketOverheadBytes = 4;
 inline constexpr size_t kStatementFrameBytes = 6;  // around a statement's own bytes
+inline constexpr size_t kEndedProcessBytesMax = 21;
 
 }  // namespace sotto
 

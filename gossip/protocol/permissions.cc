@@ -21,6 +21,8 @@ struct IsDirectMessage {
   bool operator()(const StateDelta& /*message*/) const { return false; }
   // lease::Machine::OnLimitedMessage decides.
   bool operator()(const LeaseDatagram& /*message*/) const { return false; }
+  // EndedExchange does not store or relay a limited host's entries.
+  bool operator()(const EndedProcesses& /*message*/) const { return false; }
 };
 
 }  // namespace

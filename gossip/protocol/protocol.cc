@@ -286,6 +286,7 @@ void Protocol::HandleRoundTrip(Instant now, std::string_view member, Duration me
 void Protocol::EnableBus() {
   // Peers treat a member without these bits as unsupported.
   router_->local.AddCapability(kCapabilityBus | kCapabilityTopicPrefixes);
+  router_->local.AddCapability(kCapabilityEndedProcesses);
 }
 
 void Protocol::EnableLeases(bool are_from_database) {

@@ -1,6 +1,7 @@
 #include "gossip/protocol/router.h"
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -48,7 +49,10 @@ ProtocolRouter::ProtocolRouter(const ProtocolOptions& options, SelfIdentity iden
       events(AddExtension<UserEvents>(user_messages)),
       queries(AddExtension<Queries>(user_messages)),
       state(AddExtension<StateReplicator>()),
-      leases(AddExtension<LeaseChannel>()) {}
+      leases(AddExtension<LeaseChannel>()),
+      ended(AddExtension<EndedExchange>()) {
+  gossip.SetProbeAttachment(std::bind_front(&EndedExchange::TakeMessageFor, &ended));
+}
 
 void ProtocolRouter::NotifyExtensions() {
   for (const std::string& name : members.TakeChanged()) {

@@ -14,6 +14,7 @@
 #include "gossip/protocol/detector/failure_detector.h"
 #include "gossip/protocol/detector/health_monitor.h"
 #include "gossip/protocol/dissemination/disseminator.h"
+#include "gossip/protocol/ended/ended_exchange.h"
 #include "gossip/protocol/events/queries.h"
 #include "gossip/protocol/events/user_events.h"
 #include "gossip/protocol/events/user_message_gate.h"
@@ -67,6 +68,7 @@ struct ProtocolRouter {
   Queries& queries;
   StateReplicator& state;
   LeaseChannel& leases;
+  EndedExchange& ended;
 
  private:
   // Creates an extension with its host, and routes to it from now on.

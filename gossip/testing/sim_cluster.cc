@@ -102,6 +102,9 @@ class SimCluster::Impl {
       if (const auto* lease = std::get_if<DeliverLeaseDatagram>(&action)) {
         leases_.Receive(node, *lease);
       }
+      if (const auto* ended = std::get_if<DeliverEndedProcesses>(&action)) {
+        bus_.At(node).OnEndedProcesses(*ended);
+      }
       if (const auto* asked = std::get_if<DeliverQuery>(&action)) RouteQuery(node, asked->query);
       members_[node]->Perform(action);
       const auto* said = std::get_if<DeliverUserEvent>(&action);

@@ -47,7 +47,7 @@ struct WorldCounters {
   uint64_t conflicts = 0, pauses_noticed = 0, boots_persisted = 0;
   uint64_t event_syncs = 0, events_synced = 0;
   uint64_t stream_queries = 0;
-  uint64_t acks = 0, message_bytes = 0;
+  uint64_t acks = 0, message_bytes = 0, ended_bytes = 0;
   uint64_t state_bytes = 0, state_syncs = 0;  // heads and deltas in datagrams; streams opened
   uint64_t true_deaths = 0;                   // of a member that was not running
   uint64_t false_deaths = 0;                  // of one that was, whatever the network did to it

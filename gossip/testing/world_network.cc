@@ -34,6 +34,9 @@ struct MessageText {
   std::string operator()(const StateDelta& m) const {
     return "delta of " + std::to_string(m.set.size() + m.unset.size()) + " B";
   }
+  std::string operator()(const EndedProcesses& m) const {
+    return std::to_string(m.entries.size()) + " ended";
+  }
 };
 
 std::string Describe(const Message& message) { return std::visit(MessageText(), message); }

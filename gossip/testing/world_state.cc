@@ -46,6 +46,9 @@ void World::CountMessages(const Packet& packet) {
     counters_.message_bytes += WireSizeMax(message);
     counters_.acks += std::holds_alternative<Ack>(message);
     if (std::holds_alternative<StateDelta>(message)) counters_.state_bytes += WireSizeMax(message);
+    if (std::holds_alternative<EndedProcesses>(message)) {
+      counters_.ended_bytes += WireSizeMax(message);
+    }
   }
   for (const StatementRef& statement : packet.statements) {
     if (statement->state) counters_.state_bytes += WireSizeMax(*statement);

@@ -113,6 +113,43 @@ Ack AckOf(const wire::Ack& in) {
   return {in.nonce(), in.set_hash(), in.events(), in.state(), in.state_starting()};
 }
 
+using WireEndedList = google::protobuf::RepeatedPtrField<wire::EndedProcess>;
+
+uint64_t EncodeEndedAge(Duration age) {
+  return static_cast<uint64_t>(std::min(age, kEndedAgeMax).millis());
+}
+
+Duration DecodeEndedAge(uint64_t millis) {
+  return Duration::Millis(static_cast<int64_t>(std::min(millis, EncodeEndedAge(kEndedAgeMax))));
+}
+
+void PutEndedList(const std::vector<EndedProcess>& processes, WireEndedList* out) {
+  for (const EndedProcess& process : processes) {
+    wire::EndedProcess* entry = out->Add();
+    Put(process.boot_id.bytes, entry->mutable_boot_id());
+    entry->set_age_ms(EncodeEndedAge(process.age));
+    entry->set_is_presumed(process.is_presumed);
+  }
+}
+
+bool DecodeEndedList(const WireEndedList& in, std::vector<EndedProcess>* out) {
+  for (const wire::EndedProcess& entry : in) {
+    EndedProcess process{{}, DecodeEndedAge(entry.age_ms()), entry.is_presumed()};
+    if (!CopyExactly(entry.boot_id(), &process.boot_id.bytes)) return false;
+    out->push_back(process);
+  }
+  return true;
+}
+
+bool DecodeEndedProcesses(const wire::EndedProcesses& in, std::vector<Message>* out) {
+  EndedProcesses ended{.through = in.through(), .confirmed = in.confirmed()};
+  if (!DecodeEndedList(in.entries(), &ended.entries)) return false;
+  if (!DecodeEndedList(in.oldest(), &ended.oldest)) return false;
+  if (!ended.oldest.empty()) ended.dropped_age = DecodeEndedAge(in.dropped_age_ms());
+  out->push_back(std::move(ended));
+  return true;
+}
+
 struct MessageEncoder {
   wire::Message* out;
 
@@ -137,6 +174,14 @@ struct MessageEncoder {
     delta->set_base(m.base);
     delta->set_set(m.set);
     delta->set_unset(m.unset);
+  }
+  void operator()(const EndedProcesses& m) const {
+    wire::EndedProcesses* ended = out->mutable_ended_processes();
+    PutEndedList(m.entries, ended->mutable_entries());
+    ended->set_through(m.through);
+    ended->set_confirmed(m.confirmed);
+    ended->set_dropped_age_ms(EncodeEndedAge(m.dropped_age.value_or(Duration())));
+    PutEndedList(m.oldest, ended->mutable_oldest());
   }
 };
 
@@ -172,6 +217,8 @@ bool DecodeMessage(const wire::Message& in, std::vector<Message>* out) {
       out->push_back(StateDelta{delta.head(), delta.base(), delta.set(), delta.unset()});
       return true;
     }
+    case wire::Message::kEndedProcesses:
+      return DecodeEndedProcesses(in.ended_processes(), out);
     case wire::Message::KIND_NOT_SET:
       return true;
   }

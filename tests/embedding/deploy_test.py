@@ -82,7 +82,7 @@ class DeployTest(unittest.TestCase):
                       lambda: any(self.apps.values(name, "token") for name in self.running))
 
     def check_items(self, name):
-        # An overloaded machine can pause a replica for long enough to cause a gap.
+        # On an overloaded machine, a long pause can isolate a replica, which causes a gap.
         pauses = re.findall(r"(\d+) ms (?:late|suspended)", self.apps.log(name))
         excused = [["*", "overflow"]] if any(int(ms) >= 1000 for ms in pauses) else []
         latest = {}

@@ -10,11 +10,14 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/protocol/rng.h"
 #include "gossip/testing/sim_cluster.h"
+#include "gossip/testing/world.h"
 #include "tests/support/seeds.h"
 
 namespace sotto {
@@ -22,7 +25,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Records what is published and received. n0 and n1 subscribe, and the other nodes publish.
+// Records what is published and received.
 class LossLedger {
  public:
   explicit LossLedger(testing::SimCluster& cluster) : cluster_(cluster) {}
@@ -43,18 +46,11 @@ class LossLedger {
     cluster_.topics(node).Publish(topic, std::to_string(messages_.size() - 1), 0ms).IgnoreError();
   }
 
-  // Returns the first loss without a gap, or nothing.
+  bool IsComplete() { return FirstLoss().empty(); }
+
+  // Returns the first loss without a gap and the report of the run, or nothing.
   std::string FindSilentLoss() {
-    for (Reader& reader : readers_) {
-      for (size_t id = std::max(reader.first, reader.covered[""]); id < messages_.size(); ++id) {
-        const auto& [sender, topic] = messages_[id];
-        if (topic != reader.topic || reader.received.contains(id)) continue;
-        if (id < reader.covered[sender]) continue;
-        return absl::StrCat("n", reader.node, " lost message ", id, " of ", sender, " on ", topic,
-                            "\n", cluster_.Report());
-      }
-    }
-    return cluster_.broken() ? cluster_.Report() : "";
+    return IsComplete() && !cluster_.broken() ? "" : FirstLoss() + "\n" + cluster_.Report();
   }
 
   bool HasGapOf(uint32_t sender) {
@@ -75,6 +71,18 @@ class LossLedger {
     std::string sender;
     std::string topic;
   };
+
+  std::string FirstLoss() {
+    for (Reader& reader : readers_) {
+      for (size_t id = std::max(reader.first, reader.covered[""]); id < messages_.size(); ++id) {
+        const auto& [sender, topic] = messages_[id];
+        if (topic != reader.topic || reader.received.contains(id)) continue;
+        if (id < reader.covered[sender]) continue;
+        return absl::StrCat("n", reader.node, " lost message ", id, " of ", sender, " on ", topic);
+      }
+    }
+    return "";
+  }
 
   testing::SimCluster& cluster_;
   std::deque<Reader> readers_;
@@ -158,42 +166,100 @@ TEST(TopicLossesTest, FinishedLeavesDuringFaultsLoseNothingSilently) {
   EXPECT_GT(leaves_without_gap, 0);
 }
 
-// n1 loses all packets, and is usually paused too. Meanwhile n3 starts, publishes and leaves.
-std::string RunUnseenPublisher(uint64_t seed) {
-  Rng rng(seed);
-  const bool is_paused = seed % 4 != 0;
-  testing::SimOptions options{.nodes = 4, .seed = seed};
-  // With the slower profiles, a running node does not notice the shortest cuts, and gets no gap.
-  if (is_paused && seed % 3 != 0) {
-    options.protocol = seed % 3 == 1 ? ProtocolOptions::Lan() : ProtocolOptions::Wan();
-  }
-  if (rng.Chance(1, 2)) options.protocol.outage_tolerance = Duration::Minutes(5);
-  testing::SimCluster cluster(options);
-  LossLedger ledger(cluster);
-  for (const uint32_t node : {0u, 1u, 2u}) cluster.Start(node);
-  for (const uint32_t node : {0u, 1u}) ledger.Subscribe(node, "t");
-  cluster.RunFor(30s + 1ms * rng.Below(5'000));
+// Five members run for good, and n2 to n4 subscribe. During each outage, a job starts beside n0,
+// publishes and ends.
+class OutageRun {
+ public:
+  explicit OutageRun(uint64_t seed) : rng_(seed), cluster_(Options(seed)) {}
 
-  cluster.Partition({{1}, {0, 2, 3}});
-  if (is_paused) cluster.Pause(1);
-  if (rng.Chance(1, 2)) cluster.RunFor(1ms * rng.Below(60'000));
-  cluster.Start(3);
-  ledger.Publish(3, "t");
-  if (rng.Chance(1, 2)) cluster.topics(3).Finish();
-  cluster.Leave(3);
-  cluster.RunFor(2'100ms);
-  cluster.Crash(3);
-  if (rng.Chance(1, 2)) cluster.RunFor(1ms * rng.Below(20'000));
-  cluster.Heal();
-  if (is_paused) cluster.Resume(1);
-  cluster.RunFor(60s);
-  return ledger.FindSilentLoss();
-}
+  std::string Run() {
+    for (uint32_t node = 0; node < kMembers; ++node) cluster_.Start(node);
+    for (const uint32_t node : {2u, 3u, 4u}) ledger_.Subscribe(node, "t");
+    for (uint32_t job = kMembers; job < cluster_.size(); ++job) {
+      cluster_.RunFor(20s + 1ms * rng_.Below(5'000));
+      if (!cluster_.RunUntil([&] { return cluster_.Agreed(); }, 15min)) return cluster_.Report();
+      RunOutage(job);
+      // The end of a crashed job is known only after its verdict.
+      cluster_.RunUntil([&] { return !IsLiving(*cluster_.StateAt(0, cluster_.Name(job))); }, 15min);
+      cluster_.RunUntil([&] { return ledger_.IsComplete(); }, is_wan_ ? 2min : 20s);
+      if (std::string loss = ledger_.FindSilentLoss(); !loss.empty()) return loss;
+    }
+    return "";
+  }
+
+ private:
+  static constexpr uint32_t kMembers = 5;
+  enum Outage { kCutOne, kCutTwo, kCutThree, kCutOneWay, kPause, kPauseAndCut, kOutages };
+
+  testing::SimOptions Options(uint64_t seed) {
+    testing::SimOptions options{.nodes = kMembers + 2, .seed = seed};
+    if (is_wan_ || rng_.Chance(3, 4)) {
+      options.protocol = is_wan_ ? ProtocolOptions::Wan() : ProtocolOptions::Lan();
+    }
+    if (seed % 2 == 0) tolerance_ = rng_.Chance(1, 2) ? 30s : 360s;
+    options.protocol.outage_tolerance = tolerance_;
+    return options;
+  }
+
+  // From 100 ms to 5 minutes. Each order of magnitude is about equally likely.
+  std::chrono::milliseconds DrawLength() {
+    const uint64_t least = uint64_t{100} << rng_.Below(12);
+    return 1ms * std::min<uint64_t>(least + rng_.Below(least), 300'000);
+  }
+
+  void Begin(Outage outage, uint32_t job) {
+    if (outage == kCutOne || outage == kPauseAndCut) cluster_.Partition({{4}, {0, 1, 2, 3, job}});
+    if (outage == kCutTwo) cluster_.Partition({{3, 4}, {0, 1, 2, job}});
+    if (outage == kCutThree) cluster_.Partition({{2, 3, 4}, {0, 1, job}});
+    if (outage == kPause || outage == kPauseAndCut) cluster_.Pause(4);
+    if (outage != kCutOneWay) return;
+    for (const uint32_t node : {0u, 1u, 2u, 3u, job}) cluster_.CutOneWay(node, 4);
+  }
+
+  void RunOutage(uint32_t job) {
+    const std::chrono::milliseconds length = DrawLength();
+    bool is_over = false;
+    Begin(static_cast<Outage>(rng_.Below(kOutages)), job);
+    cluster_.After(length, [&] {
+      cluster_.Heal();
+      cluster_.Resume(4);
+      is_over = true;
+    });
+    cluster_.RunFor(1ms * rng_.Below(length.count()));
+    RunJob(job);
+    cluster_.RunUntil([&] { return is_over; }, length);
+  }
+
+  void RunJob(uint32_t job) {
+    cluster_.Start(job);
+    ledger_.Publish(job, "t");
+    const auto is_met = [&] { return cluster_.StateAt(0, cluster_.Name(job)).has_value(); };
+    EXPECT_TRUE(cluster_.RunUntil(is_met, 1min));
+    if (rng_.Chance(1, 3)) {
+      cluster_.RunFor(DrawLength() / 20);
+      ledger_.Publish(job, "t");
+    }
+    // With a tolerance, a crashed job stays a suspect for long. The simulator counts the repeated
+    // questions about it against its limit on relays.
+    if (rng_.Chance(3, 4) || tolerance_ > 0s) {
+      if (rng_.Chance(1, 2)) cluster_.topics(job).Finish();
+      cluster_.Leave(job);
+      cluster_.RunUntil([&] { return cluster_.View(job)->standing.left; }, 10s);
+    }
+    cluster_.Crash(job);
+  }
+
+  Rng rng_;
+  const bool is_wan_ = rng_.Chance(1, 8);
+  std::chrono::seconds tolerance_ = 0s;
+  testing::SimCluster cluster_;
+  LossLedger ledger_{cluster_};
+};
 
 TEST(TopicLossesTest, AnAbsentSubscriberGetsAGapForAPublisherThatCameAndWent) {
   const SeedRange seeds = SeedsFromEnvironment(48);
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
-    EXPECT_EQ(RunUnseenPublisher(seed), "") << "SIM_SEED=" << seed;
+    EXPECT_EQ(OutageRun(seed).Run(), "") << "SIM_SEED=" << seed;
   }
 }
 
@@ -223,11 +289,107 @@ std::string RunPublisherAtResume(uint64_t seed) {
 }
 
 TEST(TopicLossesTest, APublisherThatLeavesRightAfterThePauseLosesNothingSilently) {
-  // Seed 430 loses its message without the second gap of a pause.
   const SeedRange seeds = SeedsFromEnvironment(20, 420);
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     EXPECT_EQ(RunPublisherAtResume(seed), "") << "SIM_SEED=" << seed;
   }
+}
+
+// Subscribes to "t", and records the gaps.
+class GapRecorder {
+ public:
+  GapRecorder(testing::SimCluster& cluster, uint32_t node) {
+    const auto on_item = [this](const TopicItem& item) {
+      // The tests use a name again for each deploy, which new names would avoid.
+      if (item.kind != TopicItem::kGap || item.reason == GapReason::kSenderRestarted) return;
+      absl::StrAppend(&gaps_, std::string(item.from), ":", std::string(ToString(item.reason)), " ");
+    };
+    subscription_ = cluster.topics(node).Subscribe("t", on_item).value();
+  }
+
+  std::string Take() { return std::exchange(gaps_, {}); }
+
+ private:
+  std::string gaps_;
+  std::unique_ptr<TopicSubscription> subscription_;
+};
+
+TEST(TopicLossesTest, PausesUnderFiveSecondsAreNoGap) {
+  const SeedRange seeds = SeedsFromEnvironment(8);
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
+    Rng rng(seed);
+    testing::SimOptions options{.nodes = 5, .seed = seed, .protocol = ProtocolOptions::Lan()};
+    if (seed % 2 == 0) options.protocol.outage_tolerance = 30s;
+    testing::SimCluster cluster(options);
+    cluster.StartAll();
+    cluster.RunFor(20s);
+    GapRecorder recorder(cluster, 4);
+    bool has_death = false;
+    for (uint32_t node = 0; node < cluster.size(); ++node) {
+      cluster.OnEvent(node, [&](const WatchItem& item) {
+        const auto* event = std::get_if<Event>(&item.body);
+        has_death |= event != nullptr && event->kind == EventKind::kDied;
+      });
+    }
+    cluster.RunFor(2s);
+    for (int round = 0; round < 20; ++round) {
+      const uint32_t paused = rng.Chance(2, 3) ? 4 : static_cast<uint32_t>(rng.Below(4));
+      cluster.Pause(paused);
+      ASSERT_TRUE(cluster.topics(paused == 0 ? 1 : 0).Publish("t", "x", 0ms).ok());
+      cluster.RunFor(1ms * rng.Below(4'950));
+      cluster.Resume(paused);
+      cluster.RunFor(100ms + 1ms * rng.Below(6'000));
+      if (has_death) break;
+      ASSERT_EQ(recorder.Take(), "") << "SIM_SEED=" << seed << "\n" << cluster.Report();
+    }
+    EXPECT_FALSE(has_death && seed % 2 == 0) << "SIM_SEED=" << seed;
+  }
+}
+
+// n0 to n2 run for good. The other three are replaced in turn, so they get and pass on full lists.
+TEST(TopicLossesTest, CleanDeploysAreNoGapHoweverManyCameBefore) {
+  const uint64_t deploys = std::min<uint64_t>(SeedsFromEnvironment(40).count * 25, 5'000);
+  testing::SimCluster cluster({.nodes = 6, .protocol = ProtocolOptions::Lan()});
+  cluster.StartAll();
+  cluster.RunFor(20s);
+  std::map<uint32_t, GapRecorder> recorders;
+  for (uint32_t node = 0; node < cluster.size(); ++node) recorders.try_emplace(node, cluster, node);
+  cluster.RunFor(1s);
+  for (uint64_t deploy = 0; deploy < deploys; ++deploy) {
+    const auto node = static_cast<uint32_t>(3 + deploy % 3);
+    recorders.erase(node);
+    cluster.RunFor(50ms);
+    ASSERT_TRUE(cluster.topics(node).Publish("t", "x", 0ms).ok());
+    cluster.topics(node).Finish();
+    cluster.Leave(node);
+    cluster.RunFor(1s);
+    cluster.Restart(node);
+    recorders.try_emplace(node, cluster, node);
+    ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Agreed(); }, 1min));
+    cluster.RunFor(100ms);
+    recorders.at(node).Take();  // its join is a gap
+    for (auto& [reader, recorder] : recorders) {
+      ASSERT_EQ(recorder.Take(), "") << "n" << reader << " in deploy " << deploy;
+    }
+  }
+}
+
+TEST(TopicLossesTest, AnIdleClusterSendsNothingAboutEndedProcesses) {
+  sim::World world({.nodes = 5});
+  world.StartAll();
+  world.RunFor(1min);
+  EXPECT_EQ(0u, world.counters().ended_bytes);
+  for (int deploy = 0; deploy < 300; ++deploy) {
+    world.Leave(4);
+    world.RunFor(500ms);
+    world.Restart(4);
+    world.RunFor(500ms);
+  }
+  world.RunFor(1min);
+  EXPECT_GT(std::exchange(world.counters().ended_bytes, 0), 0u);
+  world.RunFor(10min);
+  EXPECT_EQ(0u, world.counters().ended_bytes);
+  EXPECT_FALSE(world.failed()) << world.Report();
 }
 
 }  // namespace

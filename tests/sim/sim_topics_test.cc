@@ -220,44 +220,8 @@ TEST_F(SimTopicsTest, ASubscriptionOutlastsAFalseDeath) {
   ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.Agreed(); }, 60s));
   ASSERT_TRUE(Publish(0, "x").ok());
   cluster_.RunFor(1s);
-  EXPECT_EQ((Lines{":overflow", "n0:x"}), Read(*subscription));
   cluster_.RunFor(60s);
-  EXPECT_EQ(Lines{":overflow"}, Read(*subscription));
-}
-
-TEST_F(SimTopicsTest, APauseOfLessThanASecondIsNoGap) {
-  const auto subscription = Subscribe(1);
-  for (int i = 0; i < 20; ++i) {
-    cluster_.Pause(1);
-    cluster_.RunFor(970ms);
-    cluster_.Resume(1);
-    cluster_.RunFor(5s + 70ms * i);
-  }
-  EXPECT_EQ(Lines{}, Read(*subscription));
-}
-
-TEST_F(SimTopicsTest, ABusyNodeNoticesAPauseOfJustOverASecond) {
-  const auto subscription = Subscribe(1);
-  ASSERT_TRUE(Publish(0, "x").ok());
-  while (cluster_.topics(1).Stats().received == 0) cluster_.RunFor(1ms);
-  cluster_.Pause(1);  // the timer of its acknowledgement is running
-  cluster_.RunFor(1'050ms);
-  cluster_.Resume(1);
-  cluster_.RunFor(100ms);
-  EXPECT_EQ((Lines{"n0:x", ":overflow"}), Read(*subscription));
-}
-
-TEST_F(SimTopicsTest, AnIdleNodeNoticesEveryPauseOfOneAndAHalfSeconds) {
-  const auto subscription = Subscribe(1);
-  for (int i = 0; i < 10; ++i) {
-    cluster_.RunFor(10s + 70ms * i);
-    Read(*subscription);
-    cluster_.Pause(1);
-    cluster_.RunFor(1'500ms);
-    cluster_.Resume(1);
-    cluster_.RunFor(100ms);
-    EXPECT_NE(Lines{}, Read(*subscription));
-  }
+  EXPECT_EQ(Lines{"n0:x"}, Read(*subscription));
 }
 
 TEST_F(SimTopicsTest, AFullQueueGivesBackPressureAndThenRoom) {

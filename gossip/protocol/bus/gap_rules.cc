@@ -1,6 +1,7 @@
 #include "gossip/protocol/bus/gap_rules.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <memory>
 
 #include "gossip/protocol/bus/waits.h"
@@ -8,6 +9,12 @@
 namespace sotto::bus {
 namespace {
 
+// Many more than the members' lists of ended processes can name.
+constexpr size_t kRemovedPeersKept = 4'096;
+// Connected members declare a crashed process dead within this time of each other.
+constexpr Duration kVerdictsDifferBy = Duration::Seconds(3);
+
+// COMPAT(0.9.0): the other constants are for SetLateStepIsGap.
 // A process needs about this long to join, publish and end, because its first Publish() waits at
 // most this long for a silent member.
 constexpr Duration kPauseWithGap = kFirstPublishWait.floor;
@@ -34,22 +41,59 @@ void GapRules::OnUnreachableNotice(const std::string& from) {
   ReportGap(GapReason::kSenderUnreachable, from);
 }
 
-// This node never learns of a publisher that came and went while it was paused.
-void GapRules::OnPause(Instant now, Duration lasted) {
-  if (lasted < kPauseWithGap || subscriptions_.empty()) return;
+// A listed process reports its losses through its stream, and its end causes a gap or has a mark.
+// Only a process that outlived this node's verdict can have lost more.
+void GapRules::OnEnded(Instant now, const EndedProcess& process) {
+  Instant ended = now - process.age;
+  if (process.is_presumed) ended = ended - kVerdictsDifferBy;
+  const auto listed = peers_.find(process.boot_id);
+  if (listed != peers_.end() && listed->second.status != Peer::kUnlisted) {
+    Peer& peer = listed->second;
+    if (peer.status == Peer::kLiving || peer.has_left || ended <= peer.gone_at) return;
+    peer.gone_at = now;
+    return ReportGap(GapReason::kSenderGone, peer.name);
+  }
+  const auto removed = removed_.find(process.boot_id);
+  if (removed == removed_.end() || ended > removed->second) OnEndsMissed(now, process.age);
+}
+
+void GapRules::OnEndsMissed(Instant now, Duration age) {
+  for (std::string& topic : subscriptions_.CoverEnd(now, now - age)) {
+    gaps_.push_back({std::move(topic),
+                     std::make_shared<const Delivery>(Delivery{.gap = GapReason::kOverflow})});
+  }
+}
+
+void GapRules::OnPeerRemoved(Instant now, const Peer& peer) {
+  if (peer.status == Peer::kUnlisted) return;
+  Instant covered_until = peer.status == Peer::kLiving ? now : peer.gone_at;
+  if (peer.has_left) covered_until = Instant::Never();
+  if (removed_.insert_or_assign(peer.boot_id, covered_until).second) {
+    removed_order_.push_back(peer.boot_id);
+  }
+  if (removed_order_.size() <= kRemovedPeersKept) return;
+  removed_.erase(removed_order_.front());
+  removed_order_.pop_front();
+}
+
+void GapRules::ReportPause(Instant now) {
+  if (subscriptions_.empty()) return;
   ReportGap(GapReason::kOverflow);
-  second_gap_at_ = now + kSecondGapAfter;
+  if (is_late_step_gap_) second_gap_at_ = now + kSecondGapAfter;
 }
 
 void GapRules::Step(Instant now) {
-  if (now >= step_at_) OnPause(now, now - std::exchange(step_at_, Instant::Never()));
+  if (now >= step_at_) {
+    const Duration late = now - std::exchange(step_at_, Instant::Never());
+    if (is_late_step_gap_ && late >= kPauseWithGap) ReportPause(now);
+  }
   if (now < second_gap_at_) return;
   second_gap_at_ = Instant::Never();
   ReportGap(GapReason::kOverflow);
 }
 
 Instant GapRules::ScheduleStep(Instant now, Instant next) {
-  if (subscriptions_.empty()) return next;
+  if (subscriptions_.empty() || !is_late_step_gap_) return next;
   step_at_ = std::clamp(std::min(next, step_at_), now, now + kPauseCheckEvery);
   return step_at_;
 }

@@ -1,18 +1,23 @@
 // Decides the gaps that no stream shows. A publisher may have come and gone while this node was
 // paused or cut off, or may be unable to open its stream.
 //
-// Ownership: belongs to the machine, and refers to its subscriptions. Threads: none. Errors: none.
+// Ownership: belongs to the machine, and refers to its subscriptions and peers.
+// Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_BUS_GAP_RULES_H_
 #define SOTTO_GOSSIP_PROTOCOL_BUS_GAP_RULES_H_
 
+#include <deque>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "gossip/base/time.h"
+#include "gossip/protocol/bus/peer.h"
 #include "gossip/protocol/bus/subscriber_queue.h"
 #include "gossip/protocol/bus/subscriptions.h"
 #include "gossip/protocol/bus/topic.h"
+#include "gossip/protocol/messages.h"
 #include "gossip/protocol/standing.h"
 
 namespace sotto::bus {
@@ -24,7 +29,14 @@ struct DeliverTopic {
 
 class GapRules {
  public:
-  explicit GapRules(const Subscriptions& subscriptions) : subscriptions_(subscriptions) {}
+  GapRules(Subscriptions& subscriptions, std::map<BootId, Peer>& peers)
+      : subscriptions_(subscriptions), peers_(peers) {}
+
+  // The parts of DeliverEndedProcesses. The machine must have the current members.
+  void OnEnded(Instant now, const EndedProcess& process);
+  void OnEndsMissed(Instant now, Duration age);
+  // The machine forgets the peer, and has reported the gaps of its end.
+  void OnPeerRemoved(Instant now, const Peer& peer);
 
   // The protocol's events of the same names. The gap comes when the outage ends.
   void OnIsolated() { is_isolated_ = true; }
@@ -33,8 +45,12 @@ class GapRules {
   // A member has said by gossip that its messages do not reach this node.
   void OnUnreachableNotice(const std::string& from);
 
-  // The process did not run for this long. Step() detects the pauses that the node's clock shows.
-  void OnPause(Instant now, Duration lasted);
+  // The host was suspended. It lost packets, and its clock cannot be compared with any age.
+  void OnSuspended(Instant now) { ReportPause(now); }
+
+  // COMPAT(0.9.0): such a member does not report the publishers that it met. While one is alive,
+  // a late step counts as an outage.
+  void SetLateStepIsGap(bool is_gap) { is_late_step_gap_ = is_gap; }
   void Step(Instant now);
   // Returns the time of the next step, which is `next` or earlier. A much later step shows a pause.
   Instant ScheduleStep(Instant now, Instant next);
@@ -44,8 +60,14 @@ class GapRules {
  private:
   // For every subscription.
   void ReportGap(GapReason reason, const std::string& from = {});
+  void ReportPause(Instant now);
 
-  const Subscriptions& subscriptions_;
+  Subscriptions& subscriptions_;
+  std::map<BootId, Peer>& peers_;
+  // The last listed peers that were removed. Gaps cover the losses of each until the given time.
+  std::map<BootId, Instant> removed_;
+  std::deque<BootId> removed_order_;
+  bool is_late_step_gap_ = false;
   bool is_isolated_ = false;                  // its end has not caused a gap yet
   bool is_minority_ = false;                  // likewise
   Instant step_at_ = Instant::Never();        // the result of ScheduleStep()

@@ -68,6 +68,7 @@ void Machine::RemovePeer(Peer& peer) {
     if (!has_forgotten_subscribers_) removed_subscribers_.insert(peer.boot_id);
   }
   publisher_.Forget(peer);
+  gap_rules_.OnPeerRemoved(now_, peer);
   if (peer.out.is_kept) --kept_;
   active_.erase(peer.session);
   peers_.erase(BootId(peer.boot_id));
@@ -82,6 +83,7 @@ void Machine::SetStatus(Peer& peer, Peer::Status status) {
     if (std::exchange(peer.has_missed, false)) ReportGap(peer, GapReason::kOverflow);
     return;
   }
+  peer.gone_at = now_;
   if (!peer.has_left || !peer.in.has_ended) ReportGap(peer, GapReason::kSenderGone);
   EndStream(peer, peer.out.stream.id);
   if (!peer.out.log.empty()) peer.out.log.Skip(now_);
@@ -129,6 +131,8 @@ void Machine::SetMembers(const std::vector<Member>& members) {
     has_reconnected |= member.is_living && (was_alone || peer.status == Peer::kGone);
     SetStatus(peer, member.is_living ? Peer::kLiving : Peer::kGone);
   }
+  gap_rules_.SetLateStepIsGap(std::ranges::any_of(
+      members, [](const Member& member) { return member.is_living && !member.reports_ends; }));
   // Behind a partition, a member that this node never saw may have published and left.
   if (has_reconnected && !subscriptions_.empty()) {
     actions_.emplace_back(

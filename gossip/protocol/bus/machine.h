@@ -45,6 +45,7 @@ struct Member {
   bool has_restarted = false;  // an earlier process had this name
   bool has_left = false;
   TopicRule may_use_topic{};
+  bool reports_ends = true;  // it has kCapabilityEndedProcesses
 };
 
 // Identifies a received Message.
@@ -220,7 +221,7 @@ class Machine {
   bool has_forgotten_subscribers_ = false;
 
   Subscriptions subscriptions_;
-  GapRules gap_rules_{subscriptions_};
+  GapRules gap_rules_{subscriptions_, peers_};
   uint64_t received_ = 0;
   Publisher publisher_;
   StartPhase start_;

@@ -103,6 +103,7 @@ struct Peer {
   uint64_t session = 0;
   uint64_t remote_session = 0;  // 0: not known yet
   bool has_left = false;
+  Instant gone_at;  // while kGone: the time of the last gap for its end
   TopicRule may_use_topic;
   // An earlier Peer had its subscriptions. It repeats them when it sees the new session.
   bool must_see_session = false;

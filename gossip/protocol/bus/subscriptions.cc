@@ -3,11 +3,10 @@
 #include <memory>
 #include <optional>
 
+#include "gossip/protocol/clock_drift.h"
+
 namespace sotto::bus {
 namespace {
-
-// The clocks of two nodes differ in speed by less than one part in this many.
-constexpr int64_t kClockDriftDivisor = 256;
 
 std::string_view CommonTopicPrefix(const Batch& batch) {
   if (!batch.topic.empty()) return batch.topic;
@@ -22,7 +21,7 @@ std::string_view CommonTopicPrefix(const Batch& batch) {
 }  // namespace
 
 void Subscriptions::Add(Instant now, const std::string& topic) {
-  topics_[topic] = {++version_, now};
+  topics_[topic] = {++version_, now, now};
   index_.Add(topic);
   unready_.push_back(topic);
 }
@@ -67,7 +66,17 @@ Interest Subscriptions::AsInterest() const {
 }
 
 bool Subscriptions::MayPrecede(const std::string& topic, Instant now, Duration age) const {
-  return age - age / kClockDriftDivisor <= now - topics_.at(topic).time;
+  return LessClockDrift(age) <= now - topics_.at(topic).time;
+}
+
+std::vector<std::string> Subscriptions::CoverEnd(Instant now, Instant ended) {
+  std::vector<std::string> topics;
+  for (auto& [topic, added] : topics_) {
+    if (ended <= added.covered_until) continue;
+    added.covered_until = now;
+    topics.push_back(topic);
+  }
+  return topics;
 }
 
 Instant Subscriptions::ReadyDeadline(Duration wait) const {

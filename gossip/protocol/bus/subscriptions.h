@@ -39,6 +39,9 @@ class Subscriptions {
   Interest AsInterest() const;
   // Whether something that happened `age` ago, by another node's clock, may have followed Add().
   bool MayPrecede(const std::string& topic, Instant now, Duration age) const;
+  // The topics that need a gap for an unknown process that ended at `ended`: those that were added
+  // earlier, and have had no such gap since. The caller reports the gaps now.
+  std::vector<std::string> CoverEnd(Instant now, Instant ended);
 
   bool are_all_ready() const { return unready_.empty(); }
   // When the next topic becomes ready at the latest. Never if all are ready.
@@ -50,6 +53,7 @@ class Subscriptions {
   struct Added {
     uint64_t version = 0;
     Instant time;
+    Instant covered_until;  // for CoverEnd
   };
 
   std::map<std::string, Added, std::less<>> topics_;

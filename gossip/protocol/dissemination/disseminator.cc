@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <variant>
 
 #include "gossip/protocol/fixed_point.h"
 
@@ -177,6 +178,7 @@ void Disseminator::SendMessages(MemberEntry& member, std::vector<Message> messag
     packet.statements.push_back(accusation);
     member.limits.Edit().tell_after = ctx_.now + ctx_.options.probe_interval / 2;
   }
+  used += AttachToProbe(member, packet, bytes_max - std::min(bytes_max, used));
   if (WastesBroadcasts(ctx_.options, members_, member)) return Send(member, std::move(packet));
   queue_.DropExpired(ctx_.now);
   for (StatementRef& statement : queue_.Take({.bytes = bytes_max - std::min(bytes_max, used),
@@ -187,6 +189,16 @@ void Disseminator::SendMessages(MemberEntry& member, std::vector<Message> messag
     packet.statements.push_back(std::move(statement));
   }
   Send(member, std::move(packet));
+}
+
+// The attachment and waiting broadcasts share the room, so that neither starves the other.
+size_t Disseminator::AttachToProbe(MemberEntry& member, Packet& packet, size_t room) {
+  const auto is_probe = [](const Message& message) {
+    return std::holds_alternative<Ping>(message) || std::holds_alternative<Ack>(message);
+  };
+  if (!attachment_ || std::ranges::none_of(packet.messages, is_probe)) return 0;
+  std::optional<Message> message = attachment_(member, queue_.empty() ? room : room / 2);
+  return message ? WireSizeMax(packet.messages.emplace_back(std::move(*message))) : 0;
 }
 
 void Disseminator::SendToStale(const StatementRef& to, MemberEntry& member) {

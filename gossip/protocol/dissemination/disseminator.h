@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -53,6 +55,9 @@ class Disseminator {
   void SendHello(MemberEntry& member);
   // Piggybacks an accusation of the receiver and as many broadcasts as fit.
   void SendMessages(MemberEntry& member, std::vector<Message> messages);
+  // SendMessages adds the result to each ping and ack. It must fit into `bytes`.
+  using ProbeAttachment = std::function<std::optional<Message>(MemberEntry& to, size_t bytes)>;
+  void SetProbeAttachment(ProbeAttachment attachment) { attachment_ = std::move(attachment); }
   // Sends the member's newest statement to an outdated process of that name, described by `to`.
   void SendToStale(const StatementRef& to, MemberEntry& member);
   void OnWantOwner(MemberEntry& from, std::string_view name);
@@ -75,6 +80,8 @@ class Disseminator {
   void HurryGossip();
   // False if nothing was queued for the member.
   bool GossipTo(MemberEntry& member, size_t bytes, bool count);
+  // Returns the bytes that it has added.
+  size_t AttachToProbe(MemberEntry& member, Packet& packet, size_t room);
   bool NeedsHello(const MemberEntry& member) const;
   bool IsKnownToAll() const;
 
@@ -82,6 +89,7 @@ class Disseminator {
   Membership& members_;
   BroadcastQueue queue_;
   GossipCircle circle_;
+  ProbeAttachment attachment_;
   std::deque<std::pair<Instant, uint32_t>> dead_;  // time of death and row number, oldest first
   Instant gossip_after_;
 };

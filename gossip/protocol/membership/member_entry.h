@@ -63,6 +63,16 @@ struct RoundTrip {
   Instant pinged = kNeverPinged;
 };
 
+// What EndedExchange knows about one process of a member.
+struct EndedProgress {
+  enum class Seen : uint8_t { kNothing, kRunning, kDead, kLeft };
+
+  BootId boot_id;
+  Seen seen = Seen::kNothing;
+  uint64_t confirmed = 0;   // it has this node's entries up to this number
+  uint64_t to_confirm = 0;  // this node owes it a confirmation up to this number
+};
+
 // One row of the table with what this node concludes from it.
 struct MemberEntry {
   MemberEntry(uint32_t number_in, std::string_view name_in, size_t accusers_max)
@@ -117,6 +127,7 @@ struct MemberEntry {
   Instant viewed;                // when that came
 
   std::optional<Incarnation> refused;  // of its last word under a certificate refused since
+  EndedProgress ended;
   OnDemand<HostWord> host;
   OnDemand<MemberLimits> limits;
 };

@@ -103,6 +103,8 @@ void CoreDriver::Do(const Action& action) {
     replies.push_back(*reply);
   } else if (const auto* ended = std::get_if<QueryEnded>(&action)) {
     ended_queries.push_back(*ended);
+  } else if (const auto* processes = std::get_if<DeliverEndedProcesses>(&action)) {
+    ended_processes.push_back(*processes);
   } else if (const auto* changed = std::get_if<StateChanged>(&action)) {
     documents[changed->document.member] = changed->document;
   } else if (std::holds_alternative<LeaveFinished>(action)) {

@@ -142,6 +142,7 @@ class CoreDriver {
   std::vector<ReceivedQuery> queries;
   std::vector<QueryReplied> replies;
   std::vector<QueryEnded> ended_queries;
+  std::vector<DeliverEndedProcesses> ended_processes;
   std::vector<SyncCall> syncs;
   std::vector<SendStreamPing> stream_pings;
   std::vector<SendStreamQuery> stream_queries;

@@ -39,7 +39,13 @@ TEST(WirePacketTest, GoesThereAndBack) {
                      IndirectPing{9, "gw-2"},
                      Nack{10},
                      WantOwner{"gw-3"},
-                     AppDatagram{std::string("\0 ok", 4)}};
+                     AppDatagram{std::string("\0 ok", 4)},
+                     EndedProcesses{.confirmed = 3},
+                     EndedProcesses{{{BootId{{1}}, Duration::Millis(5), true}},
+                                    6,
+                                    7,
+                                    Duration(),
+                                    {{BootId{{2}}, kEndedAgeMax}}}};
   packet.statements = {StatementOf(65), StatementOf(250)};
   const Hash256 wants[] = {HashOf(1), HashOf(2)};
   const std::string certificates[] = {std::string(464, 'c')};
@@ -58,6 +64,7 @@ TEST(WirePacketTest, GoesThereAndBack) {
 TEST(WirePacketTest, BoundsOfTheCoreHold) {
   const auto size = [](const Packet& packet) { return EncodePacket(packet).size(); };
   const std::string longest(kMemberNameBytesMax, 'n');
+  const std::vector<EndedProcess> ended(25, {{}, Duration::Max(), true});
   const std::vector<Message> all = {Ping{~0ull},
                                     Ack{~0ull, ~0ull},
                                     Ack{~0ull, ~0ull, ~0ull},
@@ -70,7 +77,8 @@ TEST(WirePacketTest, BoundsOfTheCoreHold) {
                                     AppDatagram{},
                                     AppDatagram{"a"},
                                     AppDatagram{std::string(1'024, 'x')},
-                                    LeaseDatagram{std::string(1'000, 'x')}};
+                                    LeaseDatagram{std::string(1'000, 'x')},
+                                    EndedProcesses{ended, ~0ull, ~0ull, Duration::Max(), ended}};
   for (const Message& message : all) {
     Packet packet;
     packet.messages = {message};
@@ -131,6 +139,17 @@ TEST(WirePacketTest, LimitsHoldAndOneOverFails) {
     packet.add_want_certificates(std::string(size, 'w'));
     EXPECT_EQ(decode(packet), DropReason::kSemantic) << size;
   }
+}
+
+TEST(WirePacketTest, AnEndedProcessNeedsABootIdAndItsAgeIsLimited) {
+  wire::Packet packet;
+  wire::EndedProcess* entry = packet.add_messages()->mutable_ended_processes()->add_entries();
+  entry->set_age_ms(~0ull);
+  WirePacket out;
+  EXPECT_EQ(DecodePacket(Bytes(packet.SerializeAsString()), &out), DropReason::kSemantic);
+  entry->set_boot_id("12345678");
+  ASSERT_EQ(DecodePacket(Bytes(packet.SerializeAsString()), &out), DropReason::kNone);
+  EXPECT_EQ(std::get<EndedProcesses>(out.messages.at(0)).entries.at(0).age, kEndedAgeMax);
 }
 
 TEST(WirePacketTest, NamesThatCannotBe) {

@@ -430,5 +430,90 @@ TEST_F(BusMachineTest, APrefixDoesNotBypassAMembersTopicRule) {
   EXPECT_EQ("t/open", topics);
 }
 
+class GapRulesTest : public BusMachineTest {
+ protected:
+  using Lines = std::vector<std::string>;
+
+  Machine& AtSecond(int second) {
+    return machine_.At(now_ = Instant() + Duration::Seconds(second));
+  }
+
+  // Each gap of the rules, as "topic/sender".
+  Lines TakeGaps() {
+    Lines lines;
+    for (const DeliverTopic& gap : machine_.gap_rules().TakeGaps()) {
+      lines.push_back(gap.topic + "/" + gap.delivery->from);
+    }
+    return lines;
+  }
+
+  Lines HearOfEnd(uint8_t number, int age_s, bool is_presumed = false) {
+    machine_.gap_rules().OnEnded(now_, {BootId{{number}}, Duration::Seconds(age_s), is_presumed});
+    return TakeGaps();
+  }
+
+  Lines PauseFor(Duration lasted) {
+    machine_
+        .At(now_ = machine_.gap_rules().ScheduleStep(now_, now_ + Duration::Millis(500)) + lasted)
+        .Step();
+    return TakeGaps();
+  }
+
+  Instant now_;
+};
+
+TEST_F(GapRulesTest, AnUnknownProcessIsOneGapForTheSubscriptionsThatPrecedeItsEnd) {
+  AtSecond(10).Subscribe("old");
+  AtSecond(20).Subscribe("new");
+  AtSecond(30);
+  EXPECT_EQ(Lines{}, HearOfEnd(1, 21));
+  EXPECT_EQ(Lines{"old/"}, HearOfEnd(2, 15));
+  EXPECT_EQ(Lines{"new/"}, HearOfEnd(3, 5));
+  AtSecond(40);
+  EXPECT_EQ(Lines{}, HearOfEnd(3, 15));
+  machine_.gap_rules().OnEndsMissed(now_, Duration::Seconds(1));
+  EXPECT_EQ((Lines{"new/", "old/"}), TakeGaps());
+}
+
+TEST_F(GapRulesTest, AListedProcessIsNoGapEvenAfterItsRowIsGone) {
+  machine_.Subscribe("t");
+  AtSecond(10).SetMembers({Living(1), {"n2", {{2}}, false, false, /*has_left=*/true}});
+  EXPECT_EQ(Lines{}, HearOfEnd(1, 0, true));
+  machine_.SetMembers({});
+  AtSecond(1'000);
+  EXPECT_EQ(Lines{}, HearOfEnd(2, 0));
+}
+
+TEST_F(GapRulesTest, AProcessThatOutlivedItsVerdictIsAnotherGap) {
+  machine_.Subscribe("t");
+  AtSecond(10).SetMembers({{"n1", {{1}}, /*is_living=*/false}});
+  AtSecond(60);
+  EXPECT_EQ(Lines{}, HearOfEnd(1, 49, true));
+  EXPECT_EQ(Lines{"/n1"}, HearOfEnd(1, 10, true));
+  EXPECT_EQ(Lines{}, HearOfEnd(1, 9, true));
+}
+
+// COMPAT(0.9.0): such a member does not report the publishers that it met.
+TEST_F(GapRulesTest, ALateTimerIsAGapOnlyBesideALivingMemberThatReportsNoEnds) {
+  machine_.Subscribe("t");
+  Member old = Living(1);
+  old.reports_ends = false;
+  machine_.SetMembers({old, Living(2)});
+  EXPECT_EQ(Lines{}, PauseFor(Duration::Millis(900)));
+  EXPECT_EQ(Lines{"/"}, PauseFor(Duration::Seconds(1)));
+  AtSecond(8).Step();
+  EXPECT_EQ(Lines{"/"}, TakeGaps());
+  old.is_living = false;
+  machine_.SetMembers({old, Living(2)});
+  EXPECT_EQ(Lines{}, PauseFor(Duration::Seconds(4)));
+  EXPECT_EQ(Instant::Never(), machine_.gap_rules().ScheduleStep(now_, Instant::Never()));
+}
+
+TEST_F(GapRulesTest, ASuspendIsAGap) {
+  machine_.Subscribe("t");
+  machine_.gap_rules().OnSuspended(now_);
+  EXPECT_EQ(Lines{"/"}, TakeGaps());
+}
+
 }  // namespace
 }  // namespace sotto::bus
