@@ -170,6 +170,10 @@ struct NodeOptions {
   bool backs_off_hints = true;
   // For Agent: tells the members that this node takes its locks from the database.
   bool has_database_locks = false;
+  // For Server: gets the ids of the user events that a member held when this process joined, before
+  // they are delivered. It is called at least once at the join, under the node's lock, so it must
+  // neither block nor call the node.
+  std::function<void(const std::vector<Hash256>& ids)> on_join_history;
 };
 
 // What the node has counted since it started.

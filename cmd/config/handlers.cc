@@ -161,10 +161,11 @@ absl::Status CheckProgram(const std::string& path, std::optional<uid_t> also_own
 std::string ToToml(const std::vector<HandlerConfig>& handlers) {
   std::vector<std::string> tables;
   for (const HandlerConfig& handler : handlers) {
-    tables.push_back(absl::StrCat(
-        "{ on = ", ToToml(Value(handler.on)), ", run = ", ToToml(Value(handler.run)),
-        ", timeout = ", QuoteToml(ToText(handler.timeout)), ", queue = ", handler.queue,
-        ", batch = ", handler.batch ? "true" : "false", " }"));
+    tables.push_back(
+        absl::StrCat("{ on = ", ToToml(Value(handler.on)), ", run = ", ToToml(Value(handler.run)),
+                     ", timeout = ", QuoteToml(ToText(handler.timeout)),
+                     ", queue = ", handler.queue, ", batch = ", handler.batch ? "true" : "false",
+                     handler.history ? ", history = true" : "", " }"));
   }
   return absl::StrCat("[", absl::StrJoin(tables, ", "), "]");
 }

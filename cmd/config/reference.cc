@@ -89,9 +89,9 @@ std::vector<SettingPage> SettingPages() {
   pages.push_back(
       {std::string(kServiceKey), "none", "tables: name, port, id, address, weight, labels, check",
        "services that this node offers; add one [[service]] section for each instance", true});
-  pages.push_back({std::string(kHandlerKey), "none", "tables: on, run, timeout, queue, batch",
-                   "programs to run on events; add one [[handler]] section for each program",
-                   true});
+  pages.push_back(
+      {std::string(kHandlerKey), "none", "tables: on, run, timeout, queue, batch, history",
+       "programs to run on events; add one [[handler]] section for each program", true});
   return pages;
 }
 

@@ -248,12 +248,12 @@ class TomlWalk {
           HandlerError(node, codes::kConfigOutOfRange,
                        "queue: expected an integer from 1 to 10000");
         }
-      } else if (word == "batch") {
+      } else if (word == "batch" || word == "history") {
         const auto* yes = node.as_boolean();
         if (yes != nullptr) {
-          handler.batch = yes->get();
+          (word == "batch" ? handler.batch : handler.history) = yes->get();
         } else {
-          HandlerError(node, codes::kConfigWrongType, "batch: expected true or false");
+          HandlerError(node, codes::kConfigWrongType, word + ": expected true or false");
         }
       } else {
         UnknownHandlerKey(word, key.source().begin);
@@ -270,13 +270,13 @@ class TomlWalk {
 
   void UnknownHandlerKey(const std::string& word, const toml::source_position& at) {
     std::string message = absl::StrCat("unknown setting \"handler.", Shown(word), "\"");
-    for (const std::string_view known : {"on", "run", "timeout", "queue", "batch"}) {
+    for (const std::string_view known : {"on", "run", "timeout", "queue", "batch", "history"}) {
       if (EditDistance(word, known) > 1 + known.size() / 4) continue;
       absl::StrAppend(&message, "; did you mean \"", std::string(known), "\"?");
       break;
     }
     Report(at, {FindingLevel::kError, codes::kConfigUnknownKey, Where(at), message,
-                "use only the handler settings on, run, timeout, queue and batch"});
+                "use only the handler settings on, run, timeout, queue, batch and history"});
   }
 
   void Triggers(const toml::node& node, std::vector<std::string>* on) {

@@ -1,11 +1,15 @@
 #include "cmd/server/event_output.h"
 
 #include <chrono>
+#include <functional>
 #include <utility>
 
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/server/evidence_text.h"
 #include "cmd/server/log/event_log.h"
 #include "gossip/base/clock.h"
+#include "store/files/file_info.h"
+#include "store/files/node_state.h"
 
 namespace sotto {
 
@@ -15,9 +19,16 @@ EventOutput::EventOutput(const Config& config, DaemonLog* log)
                 HandlerIdentity{config.node.cluster, config.node.name, config.admin.socket},
                 config.node.tags, [log](const LogRecord& record) { log->Write(record); }) {}
 
-void EventOutput::LoadHandled(const std::string& state_dir) {
-  handled_ = std::make_unique<HandledEvents>(
-      state_dir, [log = log_](const LogRecord& record) { log->Write(record); });
+void EventOutput::LoadHandlers(const Config& config, NodeOptions& node) {
+  const std::string& state_dir = config.node.state_dir;
+  const auto stored = NodeState::Read(state_dir, config.node.cluster, config.node.name);
+  // Without the file, a host that has started before comes from 0.9.0, or has lost it.
+  const bool is_first_start = stored.ok() && stored->boot_number <= 1;
+  const bool is_founder =
+      node.join.empty() && node.hints.empty() && FileExists(CaKeyPathIn(state_dir));
+  handlers_.HoldUserEvents(true);
+  handlers_.Load(state_dir, /*is_new_host=*/is_first_start && !is_founder);
+  node.on_join_history = std::bind_front(&HandlerRunner::OnJoinHistory, &handlers_);
 }
 
 void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view) {
@@ -53,14 +64,9 @@ void EventOutput::OnRecord(const LogRecord& record) {
 }
 
 void EventOutput::OnUserEvent(const UserEvent& event) {
-  const bool is_handled = handled_->Contains(event);
   RingEvent shown = ToRingEvent(event, UnixMillis());
-  shown.said->replayed = event.replayed || is_handled;
+  shown.said->replayed |= handlers_.OnUserEvent(event);
   events_.Append(std::move(shown));
-  if (is_handled) return;
-  // Recorded before the handler starts, because the handler may restart sottod or the host.
-  handlers_.OnUserEvent({event.from, event.name, event.payload, event.lamport, event.replayed},
-                        [handled = handled_.get(), event] { handled->Add(event); });
 }
 
 void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query, bool program_answers) {
@@ -72,7 +78,7 @@ void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query, bool program
     node->Answer(id, payload).IgnoreError();
   };
   // Without a handler, send an empty answer so that the querying node does not wait.
-  const HandlerMessage message{query.from, query.name, query.payload, 0, false};
+  const HandlerMessage message{query.from, query.name, query.payload};
   if (!handlers_.OnQuery(message, deadline, answer) && !program_answers) answer("");
 }
 

@@ -4,13 +4,11 @@
 #ifndef SOTTO_CMD_SERVER_EVENT_OUTPUT_H_
 #define SOTTO_CMD_SERVER_EVENT_OUTPUT_H_
 
-#include <memory>
 #include <string>
 
 #include "cmd/agent/agent.h"
 #include "cmd/config/config.h"
 #include "cmd/server/event_ring.h"
-#include "cmd/server/handlers/handled_events.h"
 #include "cmd/server/handlers/handler_runner.h"
 #include "cmd/server/log/log.h"
 
@@ -20,11 +18,9 @@ class EventOutput {
  public:
   EventOutput(const Config& config, DaemonLog* log);
 
-  // Reads which user events have been handled. Call it before the first event, with the state
-  // directory locked.
-  void LoadHandled(const std::string& state_dir);
-  // Retries a failed write of that file.
-  void Flush() { handled_->Flush(); }
+  // Reads the handlers' state, and connects them to the node. Call it with the state directory
+  // locked. User events then wait until handlers().HoldUserEvents(false).
+  void LoadHandlers(const Config& config, NodeOptions& node);
 
   void OnEvent(Agent& agent, const Event& event, const NodeView& view);
   // Adds changes of a lock's holder to the history, and ignores other records.
@@ -39,7 +35,6 @@ class EventOutput {
  private:
   DaemonLog* const log_;
   EventRing events_;
-  std::unique_ptr<HandledEvents> handled_;
   HandlerRunner handlers_;
 };
 

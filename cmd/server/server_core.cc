@@ -48,7 +48,7 @@ ServerCore::~ServerCore() {
     const Standing standing = agent_->node().View()->standing;
     Finish(/*for_restart=*/!standing.leaving && !standing.left);
   }
-  output_.handlers().Replace({});  // a failed start may have run a handler that uses the node
+  output_.handlers().Stop();  // a failed start may have run a handler that uses the node
 }
 
 absl::Status ServerCore::Start() {
@@ -75,6 +75,7 @@ absl::Status ServerCore::StartParts() {
     });
   }
   LogReady();
+  output_.handlers().HoldUserEvents(false);
   // After the agent's first tick, which is already waiting on this loop.
   boost::asio::post(io_, [this] {
     Tick();
@@ -119,11 +120,11 @@ AgentOptions ServerCore::OptionsOfAgent() {
   };
   options.configure_node = [this, log = options.log](NodeOptions& node) {
     node.software = BuildVersion();
-    output_.LoadHandled(config_.node.state_dir);  // the directory is locked now
     node.tags.clear();
     if (options_.configure_node) options_.configure_node(node);
     ConfigureServices(node, log);
     ConfigureTags(node, log);
+    output_.LoadHandlers(config_, node);  // the directory is locked now
   };
   options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
     output_.OnEvent(agent, event, view);
@@ -264,6 +265,7 @@ absl::Status ServerCore::FlushTopics(std::chrono::milliseconds timeout) {
 
 absl::Status ServerCore::Leave(std::chrono::milliseconds timeout) {
   if (agent_->node().View()->standing.left) return absl::OkStatus();
+  output_.handlers().HoldUserEvents(true);
   log_->Write({LogLevel::kInfo, "leaving", {{"node", config_.node.name}}});
   backend_->state()->vips->AwaitHandover(/*for_restart=*/false);
   LogUnflushedTopics(FlushTopics(kLeaveFlushTimeout), *log_);
@@ -279,6 +281,7 @@ bool ServerCore::CanRestartAtOnce() {
 }
 
 absl::Status ServerCore::PrepareRestart(std::chrono::milliseconds timeout) {
+  output_.handlers().HoldUserEvents(true);
   absl::Status status = FlushTopics(timeout);
   LogUnflushedTopics(status, *log_);
   backend_->state()->vips->AwaitHandover(/*for_restart=*/true);
@@ -291,8 +294,7 @@ void ServerCore::Finish(bool for_restart) {
   services_->Stop(for_restart);
   agent_->admin().StopDiscovery(/*remove=*/!for_restart);
   agent_->admin().FinishLeave();
-  output_.handlers().Replace({});  // they answer queries through the node
-  output_.Flush();
+  output_.handlers().Stop();  // they answer queries through the node
   log_->Write({LogLevel::kInfo, "stopped", {{"node", config_.node.name}}});
   log_->Finish();
 }
@@ -312,7 +314,7 @@ void ServerCore::Tick() {
   log_->Tick();
   sockets_.RestoreGroups(*log_);
   sockets_.RefreshTls(*log_, /*is_requested=*/false);
-  output_.Flush();
+  output_.handlers().Tick();
   services_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);

@@ -23,7 +23,10 @@ struct Joiner::PendingJoin {
 };
 
 Joiner::Joiner(NodeContext& context, ViewPublisher& views, const NodeOptions& options)
-    : context_(context), views_(views), hint_limits_(options.backs_off_hints) {
+    : context_(context),
+      views_(views),
+      on_join_history_(options.on_join_history),
+      hint_limits_(options.backs_off_hints) {
   for (const std::string& address : options.join) {
     contacts_.push_back({.address = address, .configured = true});
   }
@@ -122,6 +125,28 @@ void Joiner::OnSyncFinished(ContactId id, SyncResult result) {
   contact.answered |= has_answered;
   contact.failure = contact.answered || contact.is_self ? absl::OkStatus() : result.status;
   UpdateJoins(id.index, is_synced ? absl::OkStatus() : result.status);
+}
+
+// A sync that ends after the join can bring an event that was sent after it. Such a sync counts
+// only in the first round, if the earlier contacts had no events. They may be new themselves.
+void Joiner::OnEventsCompared(const std::vector<StatementRef>& events, bool is_first_round) {
+  if (!on_join_history_) return;
+  const Protocol& protocol = context_.protocol();
+  const bool is_joining =
+      !std::exchange(has_compared_events_, true) || !protocol.standing().announced;
+  if (!is_joining && (!is_first_round || has_history_)) return;
+  std::vector<Hash256> ids;
+  if (is_joining) {
+    // Gossip can bring an old event before the sync does.
+    for (const StatementRef& held : protocol.FindEvents(protocol.EventIds())) {
+      if (held->signer != context_.name()) ids.push_back(held->hash);
+    }
+  }
+  for (const StatementRef& event : events) {
+    if (event) ids.push_back(event->hash);
+  }
+  has_history_ |= !ids.empty();
+  on_join_history_(ids);
 }
 
 void Joiner::UpdateJoins(uint32_t contact, const absl::Status& status) {

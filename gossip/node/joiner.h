@@ -23,6 +23,7 @@
 #include "gossip/node/one_off_joins.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/protocol_values.h"
+#include "gossip/protocol/statement.h"
 
 namespace sotto {
 
@@ -50,6 +51,9 @@ class Joiner {
   // Has the protocol dial the address once.
   KnockAnswer AddHint(std::string_view address);
   void OnSyncFinished(ContactId id, SyncResult result);
+  // A member sent the `events` that this node lacks, possibly none. `is_first_round`: this node
+  // dialed it before announcing itself. See NodeOptions::on_join_history.
+  void OnEventsCompared(const std::vector<StatementRef>& events, bool is_first_round);
   // Ends the pending Join() calls with `status`.
   void Stop(const absl::Status& status);
 
@@ -71,6 +75,9 @@ class Joiner {
 
   NodeContext& context_;
   ViewPublisher& views_;
+  const std::function<void(const std::vector<Hash256>&)> on_join_history_;
+  bool has_compared_events_ = false;
+  bool has_history_ = false;  // on_join_history_ has got an event
   std::vector<ContactInfo> contacts_;
   std::map<uint32_t, std::string> contact_members_;  // the member that last answered at each
   std::list<std::shared_ptr<PendingJoin>> joins_;

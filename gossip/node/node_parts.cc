@@ -119,7 +119,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       commands(context, views),
       rtt(context, options.seed),
       boot_number(context, options.persist_boot),
-      sessions{context, cipher, keys, trust, small_paths},
+      sessions{context, cipher, keys, trust, small_paths, joiner},
       dialer(sessions, *transport),
       syncs(sessions, dialer, joiner, transport->bound(), signer.advertised()),
       bus(sessions, dialer, joiner, events, options, resources.lock),

@@ -18,6 +18,7 @@ import unittest
 
 for directory in ("../support", "../../cmd/python"):
     sys.path.append(os.path.join(os.path.dirname(__file__), directory))
+from handler_case import HandlerCase  # noqa: E402
 from host_network import HostNetwork  # noqa: E402
 from local_cluster import (  # noqa: E402
     BUILT, Cluster, call_api, loopback_addresses, skip_without_root, temporary_directory)
@@ -223,6 +224,44 @@ class HostsTest(UnderTraffic):
             self.deploy(programs, self.change_keys_and_ca)
         self.change_keys_and_ca(cluster.name(0))
         self.finish()
+
+
+class HandlersTest(HandlerCase):
+    """n1 runs the previous release and sends the events."""
+
+    def switch(self, programs, *missed):
+        self.cluster.stop_for_restart(1)
+        self.send(*missed)
+        self.cluster.host(1).programs = programs
+        self.cluster.start(1)
+        self.cluster.wait_for_members()
+
+    def test_a_host_from_the_release_is_not_new(self):
+        self.cluster.programs = previous_programs()
+        self.cluster.form(with_tokens=True)
+        self.configure(1, self.handler("h"))
+        self.switch(BUILT, "missed")
+        self.await_run("h", "missed")
+
+    def test_a_rollback_and_a_second_upgrade_repeat_no_run(self):
+        self.cluster.host(0).programs = previous_programs()
+        self.cluster.init(0)
+        self.send("old")
+        self.enroll(1, self.handler("h"))
+        (self.folder / "h.hold").touch()
+        self.cluster.start(1)
+        self.cluster.wait_for_members()
+        self.send("v1")
+        self.await_run("h", "v1")
+        self.send("v2", "v3")
+        self.await_arrival(1, "v2")
+        self.await_arrival(1, "v3")
+        self.switch(previous_programs())
+        self.await_run("h", "v2")
+        self.switch(BUILT, "v4")
+        (self.folder / "h.hold").unlink()
+        self.await_run("h", "v4")
+        self.assert_runs("h", ["v1", "v2", "v3", "v4"])
 
 
 class ReplicasTest(UnderTraffic):

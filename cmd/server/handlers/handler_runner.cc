@@ -1,25 +1,21 @@
 #include "cmd/server/handlers/handler_runner.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <atomic>
 #include <boost/json.hpp>
-#include <condition_variable>
-#include <deque>
-#include <filesystem>
 #include <map>
-#include <thread>
+#include <optional>
+#include <set>
 #include <utility>
 
-#include "absl/status/status.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/server/handlers/handled_events_file.h"
 #include "cmd/server/handlers/handler_process.h"
+#include "cmd/server/handlers/handler_successors.h"
+#include "cmd/server/handlers/handler_worker.h"
 #include "cmd/server/text.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
-#include "gossip/base/start_thread.h"
 #include "gossip/protocol/said.h"
 
 namespace sotto {
@@ -27,8 +23,7 @@ namespace {
 
 namespace json = boost::json;
 
-// A batch is given out at once; more waits for the next run.
-constexpr size_t kBatchMax = 256;
+constexpr char kHandlerIsGone[] = "the handler was removed, or no longer matches these events";
 
 json::string Text(std::string_view text) { return json::string(ValidUtf8(text)); }
 
@@ -51,189 +46,141 @@ std::string TagVariable(std::string_view key) {
 
 }  // namespace
 
-// One event for one or several handlers.
-struct HandlerRunner::Job {
-  std::string event;  // what may be batched with its like: "member_died"; empty: nothing
-  std::vector<std::pair<std::string, std::string>> environment;
-  std::string input;
-  size_t count = 1;
-  Clock::time_point deadline = Clock::time_point::max();
-  Answer answer;  // null: not a query
-  std::function<void()> before_run;
-};
-
-class HandlerRunner::Worker {
- public:
-  Worker(HandlerConfig config, LogSink log, uint64_t number)
-      : config_(std::move(config)), log_(std::move(log)) {
-    stats_.worker = number;
-    EnsureThread().IgnoreError();  // each event tries again
-  }
-
-  ~Worker() {
-    Stop();
-    if (thread_.joinable()) thread_.join();
-  }
-
-  void Stop() {
-    std::lock_guard lock(mutex_);
-    stopping_ = true;
-    stop_.Stop();
-    changed_.notify_all();
-  }
-
-  const HandlerConfig& config() const { return config_; }
-
-  bool Wants(std::string_view what) const {
-    return std::any_of(config_.on.begin(), config_.on.end(),
-                       [&](const std::string& trigger) { return TriggerMatches(trigger, what); });
-  }
-
-  // The runner's mutex must be held.
-  void Offer(const Job& job) {
-    if (const absl::Status status = EnsureThread(); !status.ok()) return Finish(status, "");
-    std::unique_lock lock(mutex_);
-    if (jobs_.size() < static_cast<size_t>(config_.queue)) {
-      jobs_.push_back(job);
-      changed_.notify_all();
-      return;
-    }
-    const uint64_t dropped = ++stats_.dropped;
-    lock.unlock();
-    Warn(codes::kHandlerQueueFull,
-         absl::StrCat(config_.run.front(), ": ", config_.queue,
-                      " events are queued, which is the handler's limit; ", dropped,
-                      " dropped so far"),
-         "");
-  }
-
-  HandlerStats Stats() const {
-    std::lock_guard lock(mutex_);
-    HandlerStats out = stats_;
-    out.on = config_.on;
-    out.program = config_.run.front();
-    out.waiting = jobs_.size();
-    return out;
-  }
-
- private:
-  absl::Status EnsureThread() {
-    return thread_.joinable() ? absl::OkStatus() : StartThread(&thread_, [this] { Run(); });
-  }
-
-  void Run() {
-    pthread_setname_np(pthread_self(), "sotto-handler");
-    while (auto job = Next()) {
-      if (job->deadline <= Clock::now()) {
-        Finish(CodedError(
-                   absl::StatusCode::kDeadlineExceeded, codes::kHandlerTooLate,
-                   absl::StrCat(config_.run.front(),
-                                ": the query timed out while it waited in the handler's queue")),
-               "");
-        continue;
-      }
-      RunOne(*job);
-    }
-  }
-
-  // Blocks; nothing once the worker stops.
-  std::optional<Job> Next() {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return stopping_ || !jobs_.empty(); });
-    if (stopping_) return std::nullopt;
-    Job job = std::move(jobs_.front());
-    jobs_.pop_front();
-    // Only neighbours of one kind: the order of events stays.
-    while (config_.batch && !job.event.empty() && job.count < kBatchMax && !jobs_.empty() &&
-           jobs_.front().event == job.event) {
-      job.input += jobs_.front().input;
-      ++job.count;
-      jobs_.pop_front();
-    }
-    job.environment.emplace_back("SOTTO_COUNT", absl::StrCat(job.count));
-    return job;
-  }
-
-  void RunOne(const Job& job) {
-    ProgramRun run;
-    run.argv = config_.run;
-    run.environment = job.environment;
-    run.input = job.input;
-    run.output_bytes_max = job.answer ? kAnswerBytesMax : 0;
-    run.timeout = std::chrono::milliseconds(config_.timeout.millis());
-    std::error_code error;
-    run.argv.front() = std::filesystem::absolute(run.argv.front(), error).string();
-    if (error) return Finish(absl::InternalError(error.message()), "");
-    // Judged anew before each run: it may have been exchanged since the start.
-    absl::StatusOr<std::string> program = ResolveProgram(run.argv.front());
-    if (!program.ok()) return Finish(program.status(), "");
-    run.program = *std::move(program);
-    if (job.before_run) job.before_run();
-    ProgramResult result = RunProgram(run, stop_);
-    Finish(result.status, result.error_text);
-    if (result.status.ok() && job.answer) job.answer(std::move(result.output));
-  }
-
-  void Finish(const absl::Status& status, const std::string& error_text) {
-    {
-      std::lock_guard lock(mutex_);
-      ++stats_.runs;
-      stats_.failed += status.ok() ? 0 : 1;
-      stats_.last_error = status.ok() ? "" : Describe(status);
-      if (stopping_) return;
-    }
-    if (!status.ok()) Warn(ErrorCode(status), std::string(status.message()), error_text);
-  }
-
-  void Warn(const std::string& code, const std::string& message, const std::string& error_text) {
-    if (!log_) return;
-    LogRecord record{LogLevel::kWarn,
-                     "handler_failed",
-                     {{"code", code.empty() ? codes::kInternal : code}, {"message", message}}};
-    if (!error_text.empty()) record.fields.emplace_back("stderr", ValidUtf8(error_text));
-    log_(record);
-  }
-
-  const HandlerConfig config_;
-  const LogSink log_;
-  StopSignal stop_;
-  mutable std::mutex mutex_;  // guards what follows
-  std::condition_variable changed_;
-  std::deque<Job> jobs_;
-  HandlerStats stats_;
-  bool stopping_ = false;
-  std::thread thread_;
-};
-
 HandlerRunner::HandlerRunner(std::vector<HandlerConfig> handlers, HandlerIdentity identity,
                              std::vector<Tag> tags, LogSink log)
     : identity_(std::move(identity)), log_(std::move(log)), tags_(std::move(tags)) {
   Replace(std::move(handlers));
 }
 
-HandlerRunner::~HandlerRunner() { Replace({}); }
+HandlerRunner::~HandlerRunner() { Stop(); }
 
-void HandlerRunner::Replace(std::vector<HandlerConfig> handlers) {
-  std::vector<std::shared_ptr<Worker>> gone;
+// ---- the state file -----------------------------------------------------------------------------
+
+void HandlerRunner::Load(const std::string& state_dir, bool is_new_host) {
+  file_ = std::make_unique<HandledEventsFile>(
+      state_dir, [this] { return Encode(); }, log_);
+  const std::optional<std::string> body = file_->Read();
+  std::vector<HandlerQueue> queues;
   {
-    std::lock_guard lock(mutex_);
-    gone = std::move(workers_);
-    workers_.clear();
-    for (HandlerConfig& handler : handlers) {
-      const auto same = std::find_if(gone.begin(), gone.end(), [&](const auto& worker) {
-        return worker != nullptr && worker->config() == handler;
-      });
-      if (same != gone.end()) {
-        workers_.push_back(std::exchange(*same, nullptr));
+    const std::lock_guard lock(mutex_);
+    handled_ = body ? HandledEvents::Decode(*body, &queues) : HandledEvents(is_new_host);
+  }
+  Restore(queues);
+  // The next start must know that the join is still to come, and must not restore dropped runs.
+  if ((!body && is_new_host) || !queues.empty()) Store();
+}
+
+void HandlerRunner::Restore(const std::vector<HandlerQueue>& queues) {
+  const std::lock_guard lock(mutex_);
+  std::vector<HandlerConfig> before(queues.size());
+  std::ranges::transform(queues, before.begin(), &HandlerQueue::handler);
+  const std::vector<std::optional<size_t>> successors = FindSuccessors(before, Configs());
+  for (size_t i = 0; i < queues.size(); ++i) {
+    HandlerWorker* const worker = successors[i] ? workers_[*successors[i]].get() : nullptr;
+    size_t dropped = 0;
+    for (const auto& event : queues[i].events) {
+      const HandlerJob job = MakeUserEventJob(event);
+      if (worker != nullptr && worker->Wants(job.what)) {
+        worker->Offer(job, /*ignore_limit=*/true);
       } else {
-        workers_.push_back(std::make_shared<Worker>(std::move(handler), log_, ++workers_made_));
+        ++dropped;
       }
     }
+    LogDropped(before[i], dropped, kHandlerIsGone);
+    LogDropped(before[i], queues[i].omitted, "the queues were too large for the state file");
   }
-  // All at once, then waited for one by one.
-  for (const auto& worker : gone) {
-    if (worker != nullptr) worker->Stop();
+}
+
+void HandlerRunner::Store() {
+  if (file_ == nullptr) return;
+  file_->MarkChanged();
+  file_->Flush();
+}
+
+void HandlerRunner::Tick() {
+  if (file_ != nullptr) file_->FlushSoon();
+}
+
+// The record and the queues are copied together. After a crash, an event is therefore in both, or
+// it is in neither and the members send it again.
+std::string HandlerRunner::Encode() const {
+  std::unique_lock lock(mutex_);
+  const HandledEvents handled = handled_;
+  std::vector<HandlerQueue> queues;
+  queues.reserve(workers_.size());
+  for (const auto& worker : workers_) queues.push_back(worker->Queue());
+  lock.unlock();
+  return handled.Encode(queues);
+}
+
+void HandlerRunner::OnJoinHistory(std::span<const Hash256> ids) {
+  const std::lock_guard lock(mutex_);
+  if (!handled_.AddJoinHistory(ids) || file_ == nullptr) return;
+  file_->MarkChanged();
+  file_->FlushSoon();
+}
+
+void HandlerRunner::LogDropped(const HandlerConfig& handler, size_t count,
+                               const char* reason) const {
+  if (count == 0 || !log_) return;
+  log_({LogLevel::kWarn,
+        "handler_events_dropped",
+        {{"program", handler.run.front()}, {"events", absl::StrCat(count)}, {"reason", reason}}});
+}
+
+// ---- the handlers -------------------------------------------------------------------------------
+
+std::vector<HandlerConfig> HandlerRunner::Configs() const {
+  std::vector<HandlerConfig> configs;
+  configs.reserve(workers_.size());
+  for (const auto& worker : workers_) configs.push_back(worker->config());
+  return configs;
+}
+
+void HandlerRunner::Replace(std::vector<HandlerConfig> handlers) {
+  std::unique_lock lock(mutex_);
+  const std::vector<HandlerConfig> before = Configs();
+  if (is_stopped_ || before == handlers) return;
+  const std::vector<std::optional<size_t>> successors = FindSuccessors(before, handlers);
+  const auto old = std::exchange(workers_, decltype(workers_)(handlers.size()));
+  for (size_t i = 0; i < old.size(); ++i) {
+    if (!successors[i]) {
+      old[i]->Stop();
+      LogDropped(before[i], old[i]->Queue().events.size(), kHandlerIsGone);
+      continue;
+    }
+    workers_[*successors[i]] = old[i];
+    const HandlerConfig& next = handlers[*successors[i]];
+    if (next == before[i]) continue;
+    LogDropped(before[i], old[i]->Change(next, ++workers_made_), kHandlerIsGone);
   }
+  for (size_t i = 0; i < handlers.size(); ++i) {
+    if (workers_[i] != nullptr) continue;
+    workers_[i] = std::make_shared<HandlerWorker>(
+        std::move(handlers[i]), ++workers_made_, [this] { Store(); }, log_);
+    workers_[i]->HoldUserEvents(holds_user_events_);
+  }
+  lock.unlock();
+  if (file_ != nullptr) file_->MarkChanged();
+  Tick();
+  // The destructor of a removed worker waits for its run.
+  for (const auto& worker : old) worker->AwaitOldRun();
+}
+
+void HandlerRunner::HoldUserEvents(bool hold) {
+  const std::lock_guard lock(mutex_);
+  holds_user_events_ = hold;
+  for (const auto& worker : workers_) worker->HoldUserEvents(hold);
+}
+
+void HandlerRunner::Stop() {
+  std::unique_lock lock(mutex_);
+  is_stopped_ = true;
+  const auto workers = workers_;
+  for (const auto& worker : workers) worker->Stop();
+  lock.unlock();
+  for (const auto& worker : workers) worker->Join();
+  if (file_ != nullptr) file_->Close();
 }
 
 void HandlerRunner::SetTags(std::vector<Tag> tags) {
@@ -248,62 +195,80 @@ std::vector<HandlerStats> HandlerRunner::Stats() const {
   return out;
 }
 
-bool HandlerRunner::Offer(std::string_view what, const Job& job) {
-  std::lock_guard lock(mutex_);
+// ---- events -------------------------------------------------------------------------------------
+
+bool HandlerRunner::Offer(const HandlerJob& job,
+                          const std::function<bool(const HandlerWorker&)>& skips) {
+  if (is_stopped_) return false;
   bool offered = false;
   for (const auto& worker : workers_) {
-    if (!worker->Wants(what)) continue;
+    if (!worker->Wants(job.what) || (skips && skips(*worker))) continue;
     worker->Offer(job);
     offered = true;
   }
   return offered;
 }
 
-std::vector<std::pair<std::string, std::string>> HandlerRunner::BaseEnvironment(
-    std::string_view event) const {
-  std::vector<std::pair<std::string, std::string>> out = {
-      {"PATH", std::string(kProgramSearchPath)},
-      {"LANG", "C.UTF-8"},
-      {"SOTTO_EVENT", std::string(event)},
-      {"SOTTO_CLUSTER", identity_.cluster},
-      {"SOTTO_NODE", identity_.node},
-      {"SOTTO_TARGET", absl::StrCat("unix:", identity_.admin_socket)}};
-  std::lock_guard lock(mutex_);
-  for (auto& variable : TagVariables(tags_)) out.push_back(std::move(variable));
-  return out;
+HandlerJob HandlerRunner::MakeJob(std::string_view event, std::string what) const {
+  HandlerJob job;
+  job.what = std::move(what);
+  job.environment = {{"PATH", std::string(kProgramSearchPath)},
+                     {"LANG", "C.UTF-8"},
+                     {"SOTTO_EVENT", std::string(event)},
+                     {"SOTTO_CLUSTER", identity_.cluster},
+                     {"SOTTO_NODE", identity_.node},
+                     {"SOTTO_TARGET", absl::StrCat("unix:", identity_.admin_socket)}};
+  for (auto& variable : TagVariables(tags_)) job.environment.push_back(std::move(variable));
+  return job;
+}
+
+HandlerJob HandlerRunner::MakeUserEventJob(std::shared_ptr<QueuedEvent> event) const {
+  HandlerJob job = MakeJob("user_event", absl::StrCat("user_event:", event->name));
+  job.environment.emplace_back("SOTTO_USER_EVENT", event->name);
+  job.environment.emplace_back("SOTTO_FROM", event->from);
+  job.environment.emplace_back("SOTTO_LAMPORT", absl::StrCat(event->lamport));
+  job.environment.emplace_back("SOTTO_REPLAYED", event->replayed ? "1" : "0");
+  job.input = event->payload;
+  job.user_event = std::move(event);
+  return job;
 }
 
 void HandlerRunner::OnEvent(std::string_view what, const Event& event, const MemberInfo* member) {
-  {
-    // Most daemons have no handler, and a join reports every member.
-    const std::lock_guard lock(mutex_);
-    const auto wants = [what](const auto& worker) { return worker->Wants(what); };
-    if (std::ranges::none_of(workers_, wants)) return;
-  }
-  Job job;
-  job.event = std::string(what);
-  job.environment = BaseEnvironment(what);
+  const std::lock_guard lock(mutex_);
+  // Most daemons have no handler, and a join reports every member.
+  const auto wants = [what](const auto& worker) { return worker->Wants(what); };
+  if (std::ranges::none_of(workers_, wants)) return;
+  HandlerJob job = MakeJob(what, std::string(what));
+  job.may_batch = true;
   job.environment.emplace_back("SOTTO_MEMBER", event.member);
   job.input = MemberLine(what, event, member);
-  Offer(what, job);
+  Offer(job);
 }
 
-void HandlerRunner::OnUserEvent(const HandlerMessage& message, std::function<void()> before_run) {
-  Job job;
-  job.before_run = std::move(before_run);
-  job.environment = BaseEnvironment("user_event");
-  job.environment.emplace_back("SOTTO_USER_EVENT", message.name);
-  job.environment.emplace_back("SOTTO_FROM", message.from);
-  job.environment.emplace_back("SOTTO_LAMPORT", absl::StrCat(message.lamport));
-  job.environment.emplace_back("SOTTO_REPLAYED", message.replayed ? "1" : "0");
-  job.input = message.payload;
-  Offer(absl::StrCat("user_event:", message.name), job);
+bool HandlerRunner::OnUserEvent(const UserEvent& event) {
+  using Verdict = HandledEvents::Verdict;
+  const std::lock_guard lock(mutex_);
+  const Verdict verdict = handled_.Judge(event, event.from == identity_.node);
+  // After the stop, the event stays unrecorded, and the members send it to the next process.
+  if (verdict == Verdict::kHandled || is_stopped_) return verdict != Verdict::kNew;
+  const bool is_before_join = verdict == Verdict::kBeforeJoin;
+  // A handler that was added later must not run an old event after a newer one.
+  const std::set<std::string> newer = handled_.HandledAfter(event);
+  const auto skips = [&](const HandlerWorker& worker) {
+    const auto wants = [&](const std::string& name) { return worker.Wants("user_event:" + name); };
+    return (is_before_join && !worker.config().history) || std::ranges::any_of(newer, wants);
+  };
+  std::shared_ptr<QueuedEvent> queued = ToQueuedEvent(event);
+  queued->replayed |= verdict != Verdict::kNew;
+  handled_.Add(event, Offer(MakeUserEventJob(std::move(queued)), skips), is_before_join);
+  if (file_ != nullptr) file_->MarkChanged();
+  return verdict != Verdict::kNew;
 }
 
 bool HandlerRunner::OnQuery(const HandlerMessage& message, Clock::time_point deadline,
                             Answer answer) {
-  Job job;
-  job.environment = BaseEnvironment("query");
+  const std::lock_guard lock(mutex_);
+  HandlerJob job = MakeJob("query", absl::StrCat("query:", message.name));
   job.environment.emplace_back("SOTTO_QUERY_NAME", message.name);
   job.environment.emplace_back("SOTTO_FROM", message.from);
   job.input = message.payload;
@@ -313,7 +278,7 @@ bool HandlerRunner::OnQuery(const HandlerMessage& message, Clock::time_point dea
   job.answer = [answered, answer = std::move(answer)](std::string payload) {
     if (!answered->exchange(true)) answer(std::move(payload));
   };
-  return Offer(absl::StrCat("query:", message.name), job);
+  return Offer(job);
 }
 
 std::string MemberLine(std::string_view what, const Event& event, const MemberInfo* member) {

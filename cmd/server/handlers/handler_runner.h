@@ -3,8 +3,9 @@
 // Each handler has a worker of its own: one run at a time, in the order of the events. What waits
 // is bounded; what does not fit is dropped and counted. docs/handlers.md has what a program is
 // given: its environment holds nothing of the daemon's own.
-// Threads: every method from any thread; none blocks, but Replace and the destructor, which end
-// what runs (SIGTERM, then SIGKILL). `answer` of a query is called on a worker's thread.
+// Waiting user events outlast a reload and a restart (handled_events.h).
+// Threads: every method from any thread, but Replace and Stop one at a time. Only they, Load and
+// the destructor block. `answer` of a query is called on a worker's thread.
 #ifndef SOTTO_CMD_SERVER_HANDLERS_HANDLER_RUNNER_H_
 #define SOTTO_CMD_SERVER_HANDLERS_HANDLER_RUNNER_H_
 
@@ -13,17 +14,23 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "cmd/config/handlers.h"
+#include "cmd/server/handlers/handled_events.h"
 #include "gossip/base/log.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/statement.h"
 
 namespace sotto {
+
+class HandledEventsFile;
+class HandlerWorker;
+struct HandlerJob;
 
 struct HandlerIdentity {
   std::string cluster;
@@ -43,13 +50,11 @@ struct HandlerStats {
   uint64_t worker = 0;     // whose counts these are: a changed handler begins with new ones
 };
 
-// A user event or a query as a handler sees it.
+// A query as a handler sees it.
 struct HandlerMessage {
   std::string from;
   std::string name;
   std::string payload;
-  uint64_t lamport = 0;
-  bool replayed = false;
 };
 
 class HandlerRunner {
@@ -63,32 +68,55 @@ class HandlerRunner {
   HandlerRunner(const HandlerRunner&) = delete;
   HandlerRunner& operator=(const HandlerRunner&) = delete;
 
+  // Reads the state file, and queues the runs that the previous process left. Call it before the
+  // first event. `is_new_host` applies if there is no file. Without this call, nothing is stored.
+  void Load(const std::string& state_dir, bool is_new_host);
+  // Stores changes in the background, and retries a failed write. Call it every few seconds.
+  void Tick();
+  // As NodeOptions::on_join_history.
+  void OnJoinHistory(std::span<const Hash256> ids);
+
   // `what` is the event's word as the log has it, "member_died"; `member` is the row it is about,
   // null where there is none.
   void OnEvent(std::string_view what, const Event& event, const MemberInfo* member);
-  // `before_run` is called on a handler's thread, before each handler starts for this event.
-  void OnUserEvent(const HandlerMessage& message, std::function<void()> before_run = nullptr);
+  // Returns whether the event has arrived before, or precedes the host's first join.
+  bool OnUserEvent(const UserEvent& event);
   // Every handler that fits runs; the first to end well answers. One that would begin after
   // `deadline` is not begun. False if none fits.
   bool OnQuery(const HandlerMessage& message, Clock::time_point deadline, Answer answer);
 
-  // Handlers that stay as they are go on undisturbed.
+  // Unchanged handlers are not disturbed. A changed handler's run is terminated (SIGTERM, then
+  // SIGKILL), and its queue stays (handler_successors.h).
   void Replace(std::vector<HandlerConfig> handlers);
+  // While a start or a stop could interrupt their runs, user events should wait in the queues.
+  void HoldUserEvents(bool hold);
+  // Terminates all runs, starts no more, and stores the queues.
+  void Stop();
   void SetTags(std::vector<Tag> tags);
   std::vector<HandlerStats> Stats() const;
 
  private:
-  class Worker;
-  struct Job;
-  bool Offer(std::string_view what, const Job& job);
-  std::vector<std::pair<std::string, std::string>> BaseEnvironment(std::string_view event) const;
+  // These four need the mutex.
+  bool Offer(const HandlerJob& job, const std::function<bool(const HandlerWorker&)>& skips = {});
+  HandlerJob MakeJob(std::string_view event, std::string what) const;
+  HandlerJob MakeUserEventJob(std::shared_ptr<QueuedEvent> event) const;
+  std::vector<HandlerConfig> Configs() const;
+
+  void Restore(const std::vector<HandlerQueue>& queues);
+  void Store();
+  std::string Encode() const;
+  void LogDropped(const HandlerConfig& handler, size_t count, const char* reason) const;
 
   const HandlerIdentity identity_;
   const LogSink log_;
-  mutable std::mutex mutex_;  // guards what follows
+  std::unique_ptr<HandledEventsFile> file_;  // null before Load; never flushed with the mutex held
+  mutable std::mutex mutex_;                 // guards what follows
   std::vector<Tag> tags_;
-  std::vector<std::shared_ptr<Worker>> workers_;
+  HandledEvents handled_;
+  std::vector<std::shared_ptr<HandlerWorker>> workers_;
   uint64_t workers_made_ = 0;
+  bool holds_user_events_ = false;
+  bool is_stopped_ = false;
 };
 
 // One line of JSON about the member that an event is about, with its newline.

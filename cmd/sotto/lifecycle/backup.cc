@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "cmd/agent/settings.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
@@ -33,6 +34,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
@@ -99,6 +101,21 @@ std::string ExtraSettings(const ConfigResult& loaded, const HostPlace& place) {
   return text;
 }
 
+// A restored queue would repeat old runs. Only the lines "ID SENDER" stay, which list the events
+// that must not run (cmd/server/handlers/handled_events.cc).
+void OmitHandlerQueues(Archive* archive) {
+  const auto file = archive->find(EntryOf(StateFile::kHandledEvents));
+  if (file == archive->end()) return;
+  const char* const header = InfoOf(StateFile::kHandledEvents).header;
+  const absl::StatusOr<std::string> body = CheckedBody(header, file->second);
+  if (!body.ok()) return;
+  std::string kept;
+  for (const absl::string_view line : absl::StrSplit(*body, '\n')) {
+    if (line.find(' ') != absl::string_view::npos) absl::StrAppend(&kept, line, "\n");
+  }
+  file->second = WithChecksum(header, kept);
+}
+
 absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& place) {
   const Config& config = loaded.config;
   Archive archive{{"settings", ExtraSettings(loaded, place)}, {"sottod.toml", ""}};
@@ -128,6 +145,7 @@ absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& p
     SOTTO_RETURN_IF_ERROR(
         AddTree(config.node.state_dir + "/" + entry.name, "state/" + entry.name, 2, &archive));
   }
+  OmitHandlerQueues(&archive);
   return archive;
 }
 

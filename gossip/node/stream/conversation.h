@@ -121,6 +121,10 @@ class Conversation {
   // Whether an end closed the stream in place of offering keys, so a new stream may bring them.
   bool was_closed_at_offers() const { return was_closed_at_offers_; }
   bool is_self() const { return peer_.boot_id == identity_->boot_id(); }
+  // Whether the current sync is one that this node dialed before it announced itself.
+  bool is_first_round() const { return is_first_round_; }
+  void set_first_round(bool is_first_round) { is_first_round_ = is_first_round; }
+  Joiner& joiner() { return parts_->joiner; }
   NodeContext& context() { return parts_->context; }
   NodeCipher& cipher() { return parts_->cipher; }
   StreamChannel& channel() { return *channel_; }
@@ -153,6 +157,7 @@ class Conversation {
   const bool is_server_;
   Source peer_;
   bool was_closed_at_offers_ = false;
+  bool is_first_round_ = false;
   // The key that the other end names as its own, where that is newer than ours: nothing else opens
   // its frames here, so that the first one proves that it has it.
   Keyring unproven_;

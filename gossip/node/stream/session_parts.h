@@ -15,6 +15,7 @@
 
 namespace sotto {
 
+class Joiner;
 class SmallPaths;
 
 struct SessionParts {
@@ -23,6 +24,7 @@ struct SessionParts {
   KeyExchange& keys;
   TrustManager& trust;
   SmallPaths& small_paths;
+  Joiner& joiner;
 
   std::shared_ptr<const SessionParts> Hold() const { return context.Hold(this); }
 };

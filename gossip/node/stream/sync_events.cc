@@ -5,6 +5,8 @@
 #include <variant>
 #include <vector>
 
+#include "gossip/node/joiner.h"
+
 namespace sotto {
 
 using boost::asio::awaitable;
@@ -18,6 +20,7 @@ awaitable<absl::Status> TakeEvents(std::shared_ptr<Conversation> talk, SyncSide 
   absl::StatusOr<std::vector<StatementRef>> events =
       co_await talk->Resolve(std::move(rows.statements));
   if (!events.ok()) co_return events.status();
+  talk->joiner().OnEventsCompared(*events, talk->is_first_round());
   context.protocol().HandleSyncEvents(SteadyNow(), talk->peer(), side, *events, rows.clock);
   context.RunActions();
   co_return absl::OkStatus();
@@ -69,6 +72,7 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
 awaitable<absl::Status> CompareEvents(std::shared_ptr<Conversation> talk, SyncEqual theirs) {
   NodeContext& context = talk->context();
   if (theirs.events != context.protocol().event_digest()) co_return co_await ExchangeEvents(talk);
+  talk->joiner().OnEventsCompared({}, talk->is_first_round());
   context.protocol().HandleSyncEvents(SteadyNow(), talk->peer(), SyncSide::kClient, {},
                                       theirs.clock);
   context.RunActions();

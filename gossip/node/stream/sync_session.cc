@@ -11,6 +11,7 @@
 #include "crypto/secure_random.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/node/joiner.h"
 #include "gossip/node/stream/sync_events.h"
 #include "gossip/node/stream/sync_state.h"
 #include "gossip/node/stream/sync_tables.h"
@@ -71,8 +72,9 @@ awaitable<void> FetchRefutation(std::shared_ptr<Conversation> talk) {
 }
 
 awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReason reason,
-                                   bool by_ids) {
+                                   bool by_ids, bool is_first_round) {
   NodeContext& context = talk->context();
+  talk->set_first_round(is_first_round);
   SyncResult result;
   result.answered = true;
   result.peer = talk->peer();
@@ -188,13 +190,14 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
                               bool by_ids, KeptStreams* kept) {
   const auto begun = std::chrono::steady_clock::now();
   const bool is_join = reason == SyncReason::kJoin || reason == SyncReason::kJoinAgain;
+  const bool is_first_round = !parts->context.protocol().standing().announced;
   // Other syncs may need keys or evictions, which are exchanged only when a stream opens.
   const bool may_reuse = reason == SyncReason::kJoinAgain || reason == SyncReason::kState;
   SyncResult result;
   std::shared_ptr<Conversation> talk;
   if (kept != nullptr && may_reuse) talk = kept->Take(target.process);
   if (talk) {
-    result = co_await SyncAsClient(talk, reason, by_ids);
+    result = co_await SyncAsClient(talk, reason, by_ids, is_first_round);
     if (IsConnectionLost(result.status)) {
       talk->channel().Close();
       co_await Finish(talk);
@@ -206,7 +209,7 @@ awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget target, SyncRe
     if (is_join) target.handshake_timeout = kJoinHandshakeTimeout;
     if (!is_join) kept = nullptr;
     talk = co_await Dial(parts, target, &result.status);
-    if (talk) result = co_await SyncAsClient(talk, reason, by_ids);
+    if (talk) result = co_await SyncAsClient(talk, reason, by_ids, is_first_round);
   }
   std::string tls;
   if (talk) {
@@ -349,6 +352,8 @@ awaitable<bool> AnswerAll(std::shared_ptr<Conversation> talk, BusStreams* bus,
       continue;
     }
     if (std::holds_alternative<SyncDone>(*message)) {
+      // A client that has the same events as this node sends none.
+      if (sync_place) talk->joiner().OnEventsCompared({}, /*is_first_round=*/false);
       // A joining node may sync again on this stream.
       if (sync_place) idle_place = admission->AdmitIdle(talk->peer().name);
       if (!idle_place) co_return false;

@@ -44,6 +44,7 @@ run = ["/usr/bin/failover", "--now", "a b"]
 timeout = "1m"
 queue = 7
 batch = true
+history = true
 [[handler]]
 on = "*"
 run = ["hooks/log"]
@@ -56,6 +57,8 @@ run = ["hooks/log"]
   EXPECT_EQ(first.timeout, Duration::Minutes(1));
   EXPECT_EQ(first.queue, 7);
   EXPECT_TRUE(first.batch);
+  EXPECT_TRUE(first.history);
+  EXPECT_FALSE(result.config.handlers[1].history);
   EXPECT_EQ(first.origin, "/etc/sotto/sottod.toml:11:1");
   EXPECT_EQ(result.config.handlers[1].run[0], "/etc/sotto/hooks/log")
       << "from the file's own folder";
@@ -86,6 +89,7 @@ TEST(HandlerConfig, EveryFaultHasItsPlace) {
       {"[[handler]]\non=['*']\nrun=['/x']\ntimeout='2h'\n", "expected 10ms to 1h"},
       {"[[handler]]\non=['*']\nrun=['/x']\nqueue=0\n", "from 1 to 10000"},
       {"[[handler]]\non=['*']\nrun=['/x']\nbatch='yes'\n", "expected true or false"},
+      {"[[handler]]\non=['*']\nrun=['/x']\nhistory=1\n", "history: expected true or false"},
       {"[handler]\non=['*']\nrun=['/x']\n", "handler: expected a [[handler]] section"},
       {"handler = 3\n", "handler"},
       {"[[handlers]]\non=['*']\nrun=['/x']\n", "did you mean \"handler\"?"},

@@ -18,6 +18,7 @@
 #include <functional>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <thread>
@@ -28,8 +29,10 @@
 #include "cmd/server/handlers/handled_events.h"
 #include "cmd/server/handlers/handler_process.h"
 #include "cmd/server/handlers/handler_runner.h"
+#include "cmd/server/handlers/handler_successors.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "store/files/state_directory.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -274,6 +277,15 @@ TEST_F(HandlerTest, SigpipeWorksInItAsUsual) {
 
 // ---- handlers -----------------------------------------------------------------------------------
 
+UserEvent Numbered(const std::string& from, size_t number, const std::string& name = "deploy") {
+  UserEvent event;
+  event.from = from;
+  event.name = name;
+  event.payload = std::to_string(number);
+  std::memcpy(event.id.bytes.data(), &number, sizeof number);
+  return event;
+}
+
 class RunnerTest : public HandlerTest {
  protected:
   HandlerConfig Config(std::vector<std::string> on, const std::string& name,
@@ -373,8 +385,9 @@ TEST_F(RunnerTest, EventsOfOneHandlerRunOneByOneInOrder) {
                     "; rmdir " + lock)});
   std::string expected;
   for (int i = 0; i < 20; ++i) {
-    runner_->OnUserEvent(
-        {"gw-2", "e" + std::to_string(i), std::string(static_cast<size_t>(i), 'p'), 7, false});
+    UserEvent event = Numbered("gw-2", static_cast<size_t>(i), "e" + std::to_string(i));
+    event.payload = std::string(static_cast<size_t>(i), 'p');
+    runner_->OnUserEvent(event);
     expected += "e" + std::to_string(i) + std::to_string(i) + "\n";
   }
   ASSERT_TRUE(WaitForRuns(20));
@@ -416,8 +429,8 @@ TEST_F(RunnerTest, ABatchTakesNeighboursOfOneKind) {
   Died("m0");
   ASSERT_TRUE(Eventually([&] { return runner_->Stats()[0].waiting == 0; }, seconds(20)));
   for (int i = 1; i <= 3; ++i) Died("m" + std::to_string(i));
-  runner_->OnUserEvent({"gw-2", "deploy", "", 1, false});
-  runner_->OnUserEvent({"gw-2", "deploy", "", 2, false});
+  runner_->OnUserEvent(Numbered("gw-2", 1));
+  runner_->OnUserEvent(Numbered("gw-2", 2));
   Died("m4");
   std::ofstream(gate).flush();
   ASSERT_TRUE(WaitForRuns(5));
@@ -434,9 +447,8 @@ TEST_F(RunnerTest, AQueryIsAnsweredByTheOutput) {
     std::lock_guard lock(mutex);
     answers.push_back(std::move(payload));
   };
-  EXPECT_TRUE(
-      runner_->OnQuery({"gw-2", "load", "now?", 1, false}, Clock::time_point::max(), answer));
-  EXPECT_FALSE(runner_->OnQuery({"gw-2", "disk", "", 1, false}, Clock::time_point::max(), answer));
+  EXPECT_TRUE(runner_->OnQuery({"gw-2", "load", "now?"}, Clock::time_point::max(), answer));
+  EXPECT_FALSE(runner_->OnQuery({"gw-2", "disk", ""}, Clock::time_point::max(), answer));
   ASSERT_TRUE(Eventually(
       [&] {
         std::lock_guard lock(mutex);
@@ -450,8 +462,8 @@ TEST_F(RunnerTest, AQueryIsAnsweredByTheOutput) {
 TEST_F(RunnerTest, AFailedOrLateQueryHandlerAnswersNothing) {
   Start({Config({"query"}, "h", "echo half; exit 1")});
   const auto never = [](const std::string& payload) { ADD_FAILURE() << payload; };
-  EXPECT_TRUE(runner_->OnQuery({"gw-2", "a", "", 1, false}, Clock::time_point::max(), never));
-  EXPECT_TRUE(runner_->OnQuery({"gw-2", "b", "", 1, false}, Clock::now(), never));
+  EXPECT_TRUE(runner_->OnQuery({"gw-2", "a", ""}, Clock::time_point::max(), never));
+  EXPECT_TRUE(runner_->OnQuery({"gw-2", "b", ""}, Clock::now(), never));
   ASSERT_TRUE(WaitForRuns(2));
   EXPECT_EQ(runner_->Stats()[0].failed, 2u);
   EXPECT_TRUE(WaitForLog("code=HANDLER_FAILED")) << Log();
@@ -516,38 +528,212 @@ TEST_F(RunnerTest, TheEndOfTheDaemonIsTheEndOfItsPrograms) {
 
 // ---- once per event -----------------------------------------------------------------------------
 
-UserEvent Numbered(const std::string& from, size_t number) {
-  UserEvent event;
-  event.from = from;
-  std::memcpy(event.id.bytes.data(), &number, sizeof number);
-  return event;
-}
+class StoredRunnerTest : public RunnerTest {
+ protected:
+  // It appends each payload to the file `name`.out.
+  HandlerConfig Recorder(const std::string& name) {
+    return Config({"user_event:deploy"}, name, "echo $(cat) >> " + dir_.File(name + ".out"));
+  }
 
-TEST_F(RunnerTest, AnEventIsRecordedBeforeItsHandlerStarts) {
-  HandledEvents handled(dir_.path(), [](const LogRecord&) { ADD_FAILURE(); });
-  Start({Config({"user_event:deploy"}, "h",
-                "cat " + dir_.File("handled-events") + " > " + dir_.File("out"))});
-  runner_->OnUserEvent({"gw-2", "other", "", 1, false}, [&] { handled.Add(Numbered("gw-2", 1)); });
-  runner_->OnUserEvent({"gw-3", "deploy", "", 2, false}, [&] { handled.Add(Numbered("gw-3", 2)); });
+  void Restart(std::vector<HandlerConfig> handlers, bool is_new_host = false) {
+    runner_.reset();
+    Start(std::move(handlers));
+    runner_->Load(state_, is_new_host);
+  }
+
+  // The runs that follow the last event prove that nothing else was queued.
+  std::string RunsOf(const std::string& name) {
+    const size_t last = ++last_;
+    runner_->OnUserEvent(Numbered("gw-9", last));
+    const std::string end = std::to_string(last) + "\n";
+    const std::string path = dir_.File(name + ".out");
+    EXPECT_TRUE(Eventually([&] { return ReadFile(path).ends_with(end); }, seconds(20)));
+    std::string runs;
+    for (const std::string& line : LinesOf(ReadFile(path))) {
+      if (line.size() < 4) runs += line + " ";
+    }
+    return runs;
+  }
+
+  std::string state_ = dir_.path();
+  size_t last_ = 1000;
+};
+
+TEST_F(StoredRunnerTest, AnEventIsRecordedBeforeItsHandlerStarts) {
+  Restart({Config({"user_event:deploy"}, "h",
+                  "cat " + dir_.File("handled-events") + " > " + dir_.File("out"))});
+  runner_->OnUserEvent(Numbered("gw-3", 2));
   ASSERT_TRUE(WaitForRuns(1));
   EXPECT_THAT(Out(), HasSubstr(" gw-3\n"));
-  EXPECT_THAT(Out(), Not(HasSubstr("gw-2")));
 }
 
-TEST_F(HandlerTest, ABusySenderDoesNotDisplaceHandledEventsOfOthers) {
-  const LogSink no_log = [](const LogRecord& record) { ADD_FAILURE() << record.event; };
-  constexpr size_t kLast = HandledEvents::kPerSenderMax + 1;
-  {
-    HandledEvents before(dir_.path(), no_log);
-    before.Add(Numbered("quiet", 0));
-    for (size_t i = 1; i <= kLast; ++i) before.Add(Numbered("busy", i));
+TEST_F(StoredRunnerTest, HeldEventsWaitForTheNextProcessButMemberEventsDoNot) {
+  HandlerConfig handler = Recorder("h");
+  const HandlerConfig members = Config({"*"}, "m", "echo $SOTTO_EVENT >> " + dir_.File("out"));
+  Restart({handler, members});
+  runner_->HoldUserEvents(true);
+  for (size_t i = 1; i <= 3; ++i) runner_->OnUserEvent(Numbered("gw-2", i));
+  Died("gw-3");
+  ASSERT_TRUE(WaitForRuns(1));
+  EXPECT_EQ(Out(), "member_died\n");
+  handler.queue = 2;
+  Restart({handler, Recorder("added")});
+  EXPECT_TRUE(runner_->OnUserEvent(Numbered("gw-2", 2))) << "a member sends it again";
+  ASSERT_TRUE(WaitForRuns(3));
+  EXPECT_EQ(RunsOf("h"), "1 2 3 ");
+}
+
+TEST_F(StoredRunnerTest, TheQueueOfARemovedHandlerIsDroppedAndLogged) {
+  Restart({Recorder("stays"), Recorder("goes")});
+  runner_->HoldUserEvents(true);
+  runner_->OnUserEvent(Numbered("gw-2", 1));
+  runner_->Replace({Recorder("stays")});
+  EXPECT_THAT(Log(), HasSubstr("handler_events_dropped"));
+  Restart({Recorder("goes"), Recorder("stays")});
+  runner_->OnUserEvent(Numbered("gw-2", 1));
+  EXPECT_EQ(RunsOf("stays"), "1 ");
+  EXPECT_EQ(RunsOf("goes"), "");
+}
+
+TEST_F(StoredRunnerTest, OnlyAHandlerWithHistoryRunsForEventsFromBeforeTheJoin) {
+  Restart({}, /*is_new_host=*/true);
+  runner_->OnUserEvent(Numbered("gw-2", 1));
+  runner_->OnJoinHistory({});
+  HandlerConfig history = Recorder("history");
+  history.history = true;
+  for (int start = 0; start < 2; ++start) {
+    Restart({Recorder("plain"), history});
+    runner_->OnUserEvent(Numbered("gw-2", 1));
+    EXPECT_EQ(RunsOf("plain"), "");
+    EXPECT_EQ(RunsOf("history"), "1 ");
   }
-  const HandledEvents after(dir_.path(), no_log);
-  EXPECT_TRUE(after.Contains(Numbered("quiet", 0)));
-  EXPECT_FALSE(after.Contains(Numbered("busy", 1)));
-  EXPECT_TRUE(after.Contains(Numbered("busy", 2)));
-  EXPECT_TRUE(after.Contains(Numbered("busy", kLast)));
-  EXPECT_FALSE(after.Contains(Numbered("busy", kLast + 1)));
+}
+
+TEST_F(StoredRunnerTest, AnAddedHandlerRunsNoOldEventAfterANewerOne) {
+  Restart({});
+  runner_->OnUserEvent(Numbered("gw-2", 1));
+  runner_->Replace({Recorder("h")});
+  runner_->OnUserEvent(Numbered("gw-2", 2));
+  EXPECT_EQ(RunsOf("h"), "2 ");
+  Restart({Recorder("h")});
+  for (size_t i = 1; i <= 2; ++i) runner_->OnUserEvent(Numbered("gw-2", i));
+  EXPECT_EQ(RunsOf("h"), "2 ");
+}
+
+TEST_F(StoredRunnerTest, TheFirstJoinIsRememberedUntilAndAfterItHappens) {
+  Restart({Recorder("h")}, /*is_new_host=*/true);
+  Restart({Recorder("h")});
+  runner_->OnJoinHistory(std::vector{Numbered("gw-2", 1).id});
+  Restart({Recorder("h")});
+  runner_->OnJoinHistory(std::vector{Numbered("gw-2", 1).id, Numbered("gw-2", 2).id});
+  for (size_t i = 1; i <= 2; ++i) {
+    UserEvent event = Numbered("gw-2", i);
+    event.replayed = true;
+    runner_->OnUserEvent(event);
+  }
+  EXPECT_EQ(RunsOf("h"), "2 ");
+}
+
+TEST_F(StoredRunnerTest, AFailedWriteDelaysNoRunAndIsRetried) {
+  state_ = dir_.File("state");
+  Restart({Recorder("h")});
+  runner_->OnUserEvent(Numbered("gw-2", 1));
+  EXPECT_EQ(RunsOf("h"), "1 ");
+  EXPECT_THAT(LinesOf(Log()), ElementsAre(HasSubstr("handled_events_not_written")));
+  ASSERT_EQ(mkdir(state_.c_str(), 0700), 0);
+  runner_->Tick();
+  EXPECT_TRUE(Eventually([&] { return !ReadFile(state_ + "/handled-events").empty(); }));
+  Restart({Recorder("h")});
+  EXPECT_TRUE(runner_->OnUserEvent(Numbered("gw-2", 1)));
+}
+
+TEST_F(StoredRunnerTest, ADamagedFileIsReportedAndReplaced) {
+  Restart({});
+  runner_->OnUserEvent(Numbered("gw-2", 1));
+  runner_.reset();
+  std::ofstream(dir_.File("handled-events"), std::ios::app) << "x";
+  Restart({});
+  EXPECT_FALSE(runner_->OnUserEvent(Numbered("gw-2", 1)));
+  Restart({});
+  EXPECT_TRUE(runner_->OnUserEvent(Numbered("gw-2", 1)));
+  EXPECT_THAT(LinesOf(Log()), ElementsAre(HasSubstr("handled_events_lost")));
+}
+
+using HandledVerdict = HandledEvents::Verdict;
+
+HandlerConfig HandlerOn(const std::string& event, std::vector<std::string> run) {
+  HandlerConfig config;
+  config.on = {"user_event:" + event};
+  config.run = std::move(run);
+  return config;
+}
+
+TEST(HandledEvents, ABusySenderDoesNotDisplaceTheEventsOfOthers) {
+  constexpr size_t kLast = HandledEvents::kPerSenderMax + 1;
+  HandledEvents before;
+  before.Add(Numbered("quiet", 0), true);
+  for (size_t i = 1; i <= kLast; ++i) before.Add(Numbered("busy", i), true);
+  std::vector<HandlerQueue> queues;
+  const HandledEvents after = HandledEvents::Decode(before.Encode({}), &queues);
+  EXPECT_EQ(after.Judge(Numbered("quiet", 0)), HandledVerdict::kHandled);
+  EXPECT_EQ(after.Judge(Numbered("busy", 1)), HandledVerdict::kNew);
+  EXPECT_EQ(after.Judge(Numbered("busy", 2)), HandledVerdict::kHandled);
+  EXPECT_EQ(after.Judge(Numbered("busy", kLast)), HandledVerdict::kHandled);
+}
+
+TEST(HandledEvents, RunsOfThePreviousReleaseDiscardTheStoredQueues) {
+  HandledEvents before;
+  HandlerQueue queue{HandlerOn("deploy", {"/x"}), {}};
+  for (size_t i = 1; i <= 3; ++i) {
+    before.Add(Numbered("gw-2", i), true);
+    queue.events.push_back(ToQueuedEvent(Numbered("gw-2", i)));
+  }
+  queue.events[0]->has_started = true;
+  const auto line = [&](size_t index) { return queue.events[index]->id + " gw-2\n"; };
+  const std::string body = before.Encode({queue});
+  EXPECT_THAT(body, HasSubstr(line(0)));
+  EXPECT_THAT(body, Not(HasSubstr(line(1)))) << "0.9.0 runs it";
+
+  std::vector<HandlerQueue> queues;
+  const HandledEvents after = HandledEvents::Decode(body + line(1), &queues);
+  EXPECT_TRUE(queues.empty());
+  EXPECT_EQ(after.Judge(Numbered("gw-2", 1)), HandledVerdict::kHandled);
+  EXPECT_EQ(after.Judge(Numbered("gw-2", 2)), HandledVerdict::kHandled);
+  EXPECT_EQ(after.Judge(Numbered("gw-2", 3)), HandledVerdict::kNew);
+}
+
+TEST_F(HandlerTest, TheLargestQueuesLeaveTheStateFileReadable) {
+  std::vector<HandlerQueue> queues(2, {HandlerOn("deploy", {"/x"}), {}});
+  for (size_t i = 0; i < 20'000; ++i) {
+    UserEvent event = Numbered(std::string(63, 'n'), i);
+    event.payload.resize(kUserEventBytesMax);
+    queues[i / 10'000].events.push_back(ToQueuedEvent(event));
+  }
+  const StateDirectory directory(dir_.path());
+  SOTTO_ASSERT_OK(directory.Write(StateFile::kHandledEvents, HandledEvents().Encode(queues)));
+  const absl::StatusOr<std::string> body = directory.Read(StateFile::kHandledEvents);
+  SOTTO_ASSERT_OK(body.status());
+  std::vector<HandlerQueue> read;
+  HandledEvents::Decode(*body, &read);
+  ASSERT_EQ(read.size(), 2u);
+  EXPECT_EQ(read[0].events.size(), 10'000u);
+  EXPECT_GT(read[1].omitted, 0u);
+  EXPECT_EQ(read[1].events.size() + read[1].omitted, 10'000u);
+}
+
+TEST(FindSuccessors, FollowsEditsRenamesAndDuplicates) {
+  const HandlerConfig a = HandlerOn("deploy", {"/old/install"});
+  const HandlerConfig b = HandlerOn("deploy", {"/old/audit"});
+  const HandlerConfig moved_a = HandlerOn("deploy", {"/new/install"});
+  const HandlerConfig moved_b = HandlerOn("deploy", {"/new/audit"});
+  constexpr std::nullopt_t kNone = std::nullopt;
+  EXPECT_THAT(FindSuccessors({a, b}, {moved_b, moved_a}), ElementsAre(1u, 0u));
+  EXPECT_THAT(FindSuccessors({a, b}, {moved_b}), ElementsAre(kNone, 0u));
+  EXPECT_THAT(FindSuccessors({a}, {b, HandlerOn("dep*", a.run)}), ElementsAre(1u));
+  EXPECT_THAT(FindSuccessors({a}, {HandlerOn("purge", a.run), b}), ElementsAre(1u));
+  EXPECT_THAT(FindSuccessors({a}, {HandlerOn("*", b.run)}), ElementsAre(kNone));
+  EXPECT_THAT(FindSuccessors({a}, {a, a}), ElementsAre(0u));
+  EXPECT_THAT(FindSuccessors({a, a}, {a}), ElementsAre(0u, kNone));
 }
 
 // Handlers get their events from the thread that also answers this query.
@@ -574,31 +760,6 @@ TEST(ReversePing, DoesNotBlockTheThreadOfCallbacks) {
   EXPECT_TRUE(Eventually([&] { return ask("gw-2", "1") != "pending"; }, seconds(20)));
   EXPECT_EQ(ask("gw-2", "1"), "7 -");
   EXPECT_EQ(ask("gw-2", "2"), "pending");
-}
-
-TEST_F(HandlerTest, AFailedWriteOfHandledEventsIsRetriedWithoutAnotherEvent) {
-  std::vector<std::string> logged;
-  const LogSink log = [&](const LogRecord& record) { logged.push_back(record.event); };
-  const std::string state = dir_.File("state");
-  HandledEvents handled(state, log);
-  handled.Add(Numbered("gw-2", 1));
-  handled.Flush();
-  ASSERT_EQ(mkdir(state.c_str(), 0700), 0);
-  handled.Flush();
-  EXPECT_TRUE(HandledEvents(state, log).Contains(Numbered("gw-2", 1)));
-  EXPECT_THAT(logged, ElementsAre("handled_events_not_written"));
-}
-
-TEST_F(HandlerTest, ADamagedRecordOfHandledEventsIsReportedAndReplaced) {
-  std::vector<std::string> logged;
-  const LogSink log = [&](const LogRecord& record) { logged.push_back(record.event); };
-  HandledEvents(dir_.path(), log).Add(Numbered("gw-2", 1));
-  std::ofstream(dir_.File("handled-events"), std::ios::app) << "x";
-  HandledEvents damaged(dir_.path(), log);
-  EXPECT_FALSE(damaged.Contains(Numbered("gw-2", 1)));
-  damaged.Add(Numbered("gw-2", 2));
-  EXPECT_TRUE(HandledEvents(dir_.path(), log).Contains(Numbered("gw-2", 2)));
-  EXPECT_THAT(logged, ElementsAre("handled_events_lost"));
 }
 
 }  // namespace

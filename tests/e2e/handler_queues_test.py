@@ -1,0 +1,173 @@
+#!/usr/bin/python3
+"""Which user events the handlers of real daemons run across reloads, restarts and joins.
+
+  tests/e2e/handler_queues_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+"""
+
+import os
+import shutil
+import sys
+import unittest
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from handler_case import HandlerCase  # noqa: E402
+from local_cluster import call_api  # noqa: E402
+from waiting import wait_for  # noqa: E402
+
+
+class Queues(HandlerCase):
+    def setUp(self):
+        """n2's slow handler runs v1, with v2 and v3 in its queue. Its quick one has run all."""
+        super().setUp()
+        self.hold = self.folder / "slow.hold"
+        self.hold.touch()
+        self.cluster.init(0)
+        self.enroll(1, self.handler("quick"), self.handler("slow"))
+        self.cluster.start(1)
+        self.cluster.wait_for_members(0, 1)
+        for payload in ("v1", "v2", "v3"):
+            self.send(payload)
+            self.await_run("quick", payload)
+        self.await_run("slow", "v1")
+
+    def assert_each_ran_once(self):
+        self.hold.unlink()
+        self.cluster.wait_for_members(0, 1)
+        self.await_arrival(1, "v3")
+        self.assert_runs("slow", ["v1", "v2", "v3"])
+        self.assert_runs("quick", ["v1", "v2", "v3"])
+
+    def test_a_reload_keeps_the_queue_of_a_changed_handler(self):
+        self.configure(1, self.handler("added"), self.handler("slow", "queue = 9", "/bin/bash"),
+                       self.handler("quick"))
+        self.cluster.run(1, "reload")
+        self.await_run("slow", "v2")
+        self.restart(1)
+        self.assert_each_ran_once()
+        self.assert_runs("added", [])
+
+    def test_a_restart_of_all_members_keeps_the_queue(self):
+        for node in (1, 0):
+            self.cluster.stop_for_restart(node)
+        self.assertEqual((self.cluster.home(1) / "state/handled-events").stat().st_mode & 0o777,
+                         0o600)
+        self.hold.unlink()
+        for node in (0, 1):
+            self.cluster.start(node)
+        self.cluster.wait_for_members(0, 1)
+        self.assert_runs("slow", ["v1", "v2", "v3"])
+        self.assert_runs("quick", ["v1", "v2", "v3"])
+
+    def test_a_backup_has_no_queue(self):
+        home = str(self.cluster.home(1))
+        self.cluster.local(1, "backup", "n2.backup", "--dir", home)
+        for node in (1, 0):
+            self.cluster.stop_for_restart(node)
+        self.hold.unlink()
+        shutil.rmtree(home)
+        self.cluster.local(1, "restore", "n2.backup", "--dir", home, "--no-start", "--yes")
+        for node in (0, 1):
+            self.cluster.start(node)
+        self.cluster.wait_for_members(0, 1)
+        self.assert_runs("slow", ["v1"])
+
+    def test_a_crash_repeats_no_run_and_keeps_the_queue(self):
+        for running in ("v2", "v3"):
+            self.cluster.kill(1)
+            self.cluster.start(1)
+            self.await_run("slow", running)
+        self.assert_each_ran_once()
+
+
+class FirstJoin(HandlerCase):
+    def join_after_an_event(self, *handlers):
+        self.cluster.init(0)
+        self.send("old")
+        self.enroll(1, *handlers)
+        self.cluster.start(1)
+        self.cluster.wait_for_members(0, 1)
+
+    def test_a_new_host_skips_old_events_and_later_catches_up(self):
+        self.join_after_an_event(self.handler("plain"), self.handler("all", "history = true"))
+        self.send("new")
+        self.await_run("plain", "new")
+        self.await_run("all", "new")
+        self.cluster.kill(1)
+        self.send("missed")
+        self.cluster.start(1)
+        self.await_run("plain", "missed")
+        self.assert_runs("plain", ["new", "missed"])
+        self.assert_runs("all", ["old", "new", "missed"])
+
+    def test_a_handler_that_is_added_later_runs_the_events_since_the_join(self):
+        self.join_after_an_event()
+        self.send("since")
+        self.await_arrival(1, "since")
+        self.configure(1, self.handler("added"))
+        self.restart(1)
+        self.await_arrival(1, "since")
+        self.assert_runs("added", ["since"])
+
+    def test_events_run_after_the_lamport_time_has_started_again(self):
+        self.join_after_an_event(self.handler("plain"))
+        for node in (1, 0):
+            self.cluster.stop_for_restart(node)
+        self.cluster.start(0)
+        wait_for("n1 sends", lambda: self.cluster.attempt(
+            0, "event", "deploy", "missed").returncode == 0)
+        self.cluster.start(1)
+        self.await_run("plain", "missed")
+        self.assert_runs("plain", ["missed"])
+
+    def test_a_start_that_reaches_nobody_is_not_the_first_join(self):
+        self.cluster.init(0)
+        self.enroll(1, self.handler("plain"))
+        self.cluster.stop_for_restart(0)
+        self.cluster.start(1)
+        self.cluster.kill(1)
+        self.cluster.start(0)
+        self.send("old")
+        self.cluster.start(1)
+        self.await_arrival(1, "old")
+        self.assert_runs("plain", [])
+
+    def test_a_host_that_was_reset_is_new(self):
+        self.join_after_an_event(self.handler("plain"))
+        self.assert_runs("plain", [])
+        self.cluster.local(1, "--config", self.cluster.config(1), "reset", "--yes")
+        wait_for("n2 exits", lambda: self.cluster.exit_code(1) is not None)
+        self.send("between")
+        self.enroll(1, self.handler("again"))
+        self.cluster.start(1)
+        self.await_arrival(1, "between")
+        self.assert_runs("again", [])
+
+    def test_the_first_host_catches_up(self):
+        self.cluster.init(0, start=False)
+        self.configure(0, self.handler("plain"))
+        self.cluster.start(0)
+        self.enroll(1)
+        self.cluster.kill(0)
+        self.cluster.start(1)
+        wait_for("n2 sends", lambda: self.cluster.attempt(
+            1, "event", "deploy", "missed").returncode == 0)
+        self.cluster.start(0)
+        self.await_run("plain", "missed")
+
+    def test_a_host_without_contacts_joins_when_a_member_dials_it(self):
+        for node in (0, 1):
+            self.cluster.create(node)
+        self.configure(1, self.handler("plain"))
+        for node in (0, 1):
+            self.cluster.start(node)
+        self.send("old")
+        self.cluster.run(1, "event", "deploy", "own")
+        host = self.cluster.host(1)
+        call_api(self.cluster.socket_path(0), "join",
+                 {"contacts": [f"{host.address}:{host.port}"]})
+        self.await_arrival(1, "old")
+        self.assert_runs("plain", ["own"])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,58 @@
+"""A test case with two real daemons, and handlers that log the payloads of `deploy` events."""
+
+import itertools
+import pathlib
+import unittest
+
+from local_cluster import Cluster, loopback_addresses, temporary_directory
+from waiting import wait_for
+
+# It logs the payload to the file $1, and then waits while the file $1.hold exists.
+SCRIPT = 'echo "$(cat)" >>"$1"; while [ -e "$1.hold" ]; do sleep 0.02; done'
+
+
+class HandlerCase(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(temporary_directory()))
+        self.cluster = self.enterContext(Cluster(str(self.folder)))
+        self.cluster.place_all(loopback_addresses(2))
+        self.markers = itertools.count()
+
+    def handler(self, name: str, extra: str = "", shell: str = "/bin/sh") -> str:
+        return (f'[[handler]]\non = ["user_event:deploy"]\ntimeout = "1m"\n{extra}\n'
+                f"run = ['{shell}', '-c', '{SCRIPT}', 'sh', '{self.folder}/{name}']\n")
+
+    def configure(self, node: int, *handlers: str) -> None:
+        (self.cluster.home(node) / "conf.d").mkdir(exist_ok=True)
+        (self.cluster.home(node) / "conf.d/handlers.toml").write_text("".join(handlers))
+
+    def enroll(self, node: int, *handlers: str) -> None:
+        self.cluster.join(node, self.cluster.invite(0, self.cluster.name(node)), start=False)
+        self.configure(node, *handlers)
+
+    def send(self, *payloads: str) -> None:
+        for payload in payloads:
+            self.cluster.run(0, "event", "deploy", payload)
+
+    def await_arrival(self, node: int, payload: str) -> None:
+        wait_for(f"{payload} arrives", lambda: f'"{payload}"' in self.cluster.attempt(
+            node, "-o", "json", "events").stdout, details=self.cluster.log_tails)
+
+    def lines(self, name: str) -> list[str]:
+        path = self.folder / name
+        return path.read_text().split() if path.exists() else []
+
+    def await_run(self, name: str, payload: str) -> None:
+        wait_for(f"{name} runs {payload}", lambda: payload in self.lines(name),
+                 details=self.cluster.log_tails)
+
+    def assert_runs(self, name: str, payloads: list[str]) -> None:
+        """A marker passes through the queue, which proves that no other run follows."""
+        marker = f"marker{next(self.markers)}"
+        self.send(marker)
+        self.await_run(name, marker)
+        self.assertEqual([line for line in self.lines(name) if "marker" not in line], payloads)
+
+    def restart(self, node: int) -> None:
+        self.cluster.stop_for_restart(node)
+        self.cluster.start(node)
