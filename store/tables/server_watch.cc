@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -34,6 +35,12 @@ bool IsOneServer(const StoreUrl& url, const std::vector<ServerPlace>& places) {
           (places.size() == 2 && IsIpv6Place(places[0]) != IsIpv6Place(places[1])));
 }
 
+bool HasEveryHost(const StoreUrl& url, const std::vector<ServerPlace>& places) {
+  return std::ranges::all_of(url.hosts, [&places](const StoreHost& host) {
+    return std::ranges::find(places, host.name, &ServerPlace::host) != places.end();
+  });
+}
+
 // Many such failures can lock the account, or make MySQL block this host. DB_TLS_FAILED can also
 // mean an outage behind a proxy.
 bool IsLoginOrCertificateRejected(const absl::Status& status) {
@@ -48,6 +55,16 @@ std::string ServerPlaceText(const ServerPlace& place) {
 
 }  // namespace
 
+std::vector<ServerPlace> WithUnresolvedPlaces(std::vector<ServerPlace> found,
+                                              const std::vector<ServerPlace>& earlier) {
+  std::set<std::string> resolved;
+  for (const ServerPlace& place : found) resolved.insert(place.host);
+  for (const ServerPlace& place : earlier) {
+    if (!resolved.contains(place.host)) found.push_back(place);
+  }
+  return found;
+}
+
 struct ServerWatch::Server {
   enum class Answer : uint8_t { kNone, kSilent, kReadOnly, kOwn, kOtherWritable };
 
@@ -55,9 +72,10 @@ struct ServerWatch::Server {
 
   ServerPlace place;
   std::string own_epoch;
-  // The watch's mutex guards these four.
+  // The watch's mutex guards these five.
   Answer answer = Answer::kNone;
   bool is_asked = false;
+  bool has_failed = false;  // the last question got no answer
   SqlTime next_question{};
   std::chrono::seconds retry = kSilentServerRetry;
   // These belong to the running question.
@@ -153,8 +171,12 @@ void ServerWatch::LookUp() {
     is_looking_up_ = false;
     if (epoch_.empty()) return;
     const SqlTime now = SqlTime::clock::now();
-    next_look_up_ = now + (found.ok() ? kServerReconnectInterval : kSilentServerRetry);
-    if (found.ok()) places_ = IsOneServer(url_, *found) ? std::vector<ServerPlace>() : *found;
+    const bool has_all = found.ok() && HasEveryHost(url_, *found);
+    next_look_up_ = now + (has_all ? kServerReconnectInterval : kSilentServerRetry);
+    if (found.ok()) {
+      places_ = IsOneServer(url_, *found) ? std::vector<ServerPlace>()
+                                          : WithUnresolvedPlaces(*found, places_);
+    }
     const std::vector<std::shared_ptr<Server>> known = std::exchange(servers_, {});
     for (const ServerPlace& place : places_) {
       const auto old = std::ranges::find(known, place, &Server::place);
@@ -178,7 +200,11 @@ void ServerWatch::Ask(Server& server) {
   if (answer != Answer::kReadOnly) server.connection.reset();
   {
     const MutexLock lock(mutex_);
-    server.answer = answer;
+    const bool had_failed = std::exchange(server.has_failed, answer == Answer::kSilent);
+    // One timeout or refused connection does not show that a writable server is down.
+    const bool stays_writable =
+        server.answer == Answer::kOtherWritable && server.has_failed && !had_failed;
+    if (!stays_writable) server.answer = answer;
     server.is_asked = false;
     const SqlTime now = SqlTime::clock::now();
     server.retry = IsLoginOrCertificateRejected(identity.status())

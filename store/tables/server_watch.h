@@ -6,7 +6,7 @@
 // A URL with one server causes no connection. A name with one address per IP version is one server.
 //
 // Threads: safe. Only Stop blocks, for up to a few seconds. Errors: none. A server that does not
-// answer counts as not writable.
+// answer counts as not writable. If it was writable, that takes two failures in a row.
 #ifndef SOTTO_STORE_TABLES_SERVER_WATCH_H_
 #define SOTTO_STORE_TABLES_SERVER_WATCH_H_
 
@@ -24,6 +24,11 @@
 #include "store/sql/server_list.h"
 
 namespace sotto {
+
+// The places that a look-up has found, and the earlier places of the names that it has missed. A
+// name server's trouble must not hide a writable server.
+std::vector<ServerPlace> WithUnresolvedPlaces(std::vector<ServerPlace> found,
+                                              const std::vector<ServerPlace>& earlier);
 
 class ServerWatch {
  public:

@@ -305,9 +305,9 @@ class SeveralServersTest(unittest.TestCase):
         standby = self.replicas.spare()
         standby.sql(self.replicas.server.dump())
         standby.set_read_only(True)
-        relay = Relay(self.replicas.root / "standby", standby.directory)
-        self.addCleanup(relay.close)
-        self.listen(self.STANDBY, relay.serve)
+        self.standby_relay = Relay(self.replicas.root / "standby", standby.directory)
+        self.addCleanup(self.standby_relay.close)
+        self.listen(self.STANDBY, self.standby_relay.serve)
         return standby
 
     def lock(self, host, lock):
@@ -348,6 +348,22 @@ class SeveralServersTest(unittest.TestCase):
             self.assertEqual(replicas.call(host, "leases")["state"], "ok")
         self.assertEqual(self.lock(1, "kept").returncode, 75)
         self.assertIsNone(holder.poll())
+
+    def test_one_timeout_does_not_hide_a_writable_server_but_its_end_does(self):
+        self.replicas.deploy(0)
+        self.add_standby().set_read_only(False)
+        self.deploy(0, self.PRIMARY, self.STANDBY)
+        self.wait_for_conflict(0)
+        relay = self.standby_relay
+        relay.drop_next, before = b".", relay.accepted
+
+        def is_asked_again():
+            self.assertIn(self.STANDBY, self.replicas.call(0, "leases").get("problem", ""))
+            return relay.accepted >= before + 2
+
+        wait_for("the node asks again", is_asked_again, interval_s=0.2)
+        relay.disconnect("refuse")
+        self.trial.must_acquire([0], "job", 2)
 
     def test_a_restart_of_one_server_with_two_names_is_no_conflict(self):
         name = self.deploy(0, self.PRIMARY, self.PROXY)
