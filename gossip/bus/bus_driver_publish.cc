@@ -92,7 +92,7 @@ void BusDriver::ReportLoss(std::string_view topic) {
   if (is_stopped_) return;
   // The node would have refused these messages.
   if (!topic.empty() && (!IsValidTopic(topic) || !CheckOwnRule(topic).ok())) return;
-  Machine().ReportLoss(topic);
+  Machine().ReportLoss(topic, [this](std::string_view name) { return CheckOwnRule(name).ok(); });
   has_reported_loss_ = true;
   local_.ReportOwnLoss(name_, topic);
   StepSoon();

@@ -243,6 +243,7 @@ class LimitedHost(Fixture):
         self.assertEqual(self.request("/v1/publishers", {"topic": "other"}).status, 403)
         self.python("client.publisher().publish('x', 'cache'); die()").wait()
         self.expect_loss(self.cache)
+        self.assertNotIn(LOSS, self.gaps_until_marker(self.other, "other", self.observer))
         self.client.finish()
         self.assertFalse(self.leave_causes_gap())
 

@@ -323,11 +323,11 @@ void Machine::Publish(std::string_view topic, std::span<const std::string_view> 
   }
 }
 
-void Machine::ReportLoss(std::string_view topic) {
+void Machine::ReportLoss(std::string_view topic, const TopicRule& own_rule) {
   const bool must_ask = start_.OnLoss(now_);
   publisher_.NoteLoss(now_, topic);
   for (auto& [boot_id, peer] : peers_) {
-    if (publisher_.AppendLoss(now_, peer, topic) || must_ask) Activate(peer);
+    if (publisher_.AppendLoss(now_, peer, topic, own_rule) || must_ask) Activate(peer);
   }
 }
 

@@ -129,7 +129,7 @@ class Machine {
   const std::string* FindBlocker(std::string_view topic) const;
   void Publish(std::string_view topic, std::span<const std::string_view> payloads);
   // Gives the subscribers of `topic`, or of all topics if it is empty, a gap.
-  void ReportLoss(std::string_view topic);
+  void ReportLoss(std::string_view topic, const TopicRule& own_rule);
   // Tells each subscriber that has acknowledged all messages that no more follow.
   void AppendEndMarks();
   void RevokeEndMarks();

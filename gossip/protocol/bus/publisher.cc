@@ -141,11 +141,14 @@ void Publisher::NoteLoss(Instant now, std::string_view topic) {
   last_published_cleared_ = now;
 }
 
-bool Publisher::AppendLoss(Instant now, Peer& peer, std::string_view topic) const {
+bool Publisher::AppendLoss(Instant now, Peer& peer, std::string_view topic,
+                           const TopicRule& own_rule) const {
   if (!topic.empty() && !peer.MayUse(topic)) return false;
   bool is_affected = false;
   for (const std::string& pattern : peer.in.interest.topics) {
     if (!LossAffects(pattern, topic)) continue;
+    // A prefix can cover permitted topics even if the rule does not cover the prefix.
+    if (!IsPrefixPattern(pattern) && own_rule && !own_rule(pattern)) continue;
     is_affected = true;
     if (!peer.takes_messages()) {
       peer.out.log.Skip(now);

@@ -44,7 +44,7 @@ class Publisher {
   // Gives a gap to the subscriptions that this node learns of later, if they are older than `now`.
   void NoteLoss(Instant now, std::string_view topic);
   // Gives a gap to the peer's known subscriptions. False if the loss concerns none.
-  bool AppendLoss(Instant now, Peer& peer, std::string_view topic) const;
+  bool AppendLoss(Instant now, Peer& peer, std::string_view topic, const TopicRule& own_rule) const;
 
  private:
   // The result of the last lookup in `subscribers_`.
