@@ -170,15 +170,23 @@ class Node::Impl {
 
   // Waits until every `done` of SendAsync has run, unless this thread may have to run them.
   // The deadline protects a caller that holds a lock which they need.
-  void AwaitSendCallbacks(Instant deadline) {
-    if (MustNotBlock() || runner_->InCallback()) return;
-    if (callbacks_io_ != nullptr && callbacks_io_->get_executor().running_in_this_thread()) return;
-    Wait(TimeLeftUntil(deadline), absl::OkStatus(), [this](NodeParts& parts, auto done) {
+  absl::Status AwaitSendCallbacks(Instant deadline) {
+    if (MustNotBlock() || runner_->InCallback()) return absl::OkStatus();
+    if (callbacks_io_ != nullptr &&
+        (callbacks_io_->stopped() || callbacks_io_->get_executor().running_in_this_thread())) {
+      return absl::OkStatus();
+    }
+    const auto drain = [this](NodeParts& parts, auto done) {
       if (!parts.messaging.owes_callbacks()) return done(absl::OkStatus());
       parts.bus.driver().LimitSends({});  // a `done` may send again
       runner_->Post([done] { done(absl::OkStatus()); });
-    }).IgnoreError();
+    };
+    const absl::Status drained = Wait(TimeLeftUntil(deadline), absl::OkStatus(), drain);
     Run([](NodeParts& parts) { parts.bus.driver().UnlimitSends(); });
+    if (drained.ok()) return absl::OkStatus();
+    return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
+                      "the node has left, but callbacks of SendAsync have not finished in time; "
+                      "keep what they use valid until the node is destroyed");
   }
 
   // This thread runs the embedder's loop, and may be the only one that does.
@@ -369,8 +377,9 @@ absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   };
   absl::Status announced = impl_->Wait(timeout, absl::OkStatus(), leave);
   if (!announced.ok() && ErrorCode(announced) != codes::kLeaveTimeout) return announced;
-  impl_->AwaitSendCallbacks(deadline);
-  return impl_->Run([&](NodeParts&) { return LeaveStatus(*flushed, announced); });
+  const absl::Status drained = impl_->AwaitSendCallbacks(deadline);
+  return impl_->Run(
+      [&](NodeParts&) { return LeaveStatus(flushed->ok() ? drained : *flushed, announced); });
 }
 
 void Node::SetEvicted(bool is_evicted) {

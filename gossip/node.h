@@ -385,11 +385,13 @@ class Node {
   // Says goodbye and waits until it was heard, or `timeout` passed (DEADLINE_EXCEEDED: it was still
   // sent). The node stays up, silent. Begun only: OK.
   // If it can wait, it first flushes the topics for up to 2 s, or longer for far subscribers, and
-  // waits for the messages of SendAsync(). That takes at most half of `timeout`. The remaining
-  // messages then fail, and new ones are refused until the leave has ended. Every `done` runs
-  // before it returns, unless it is called from a callback or cannot wait, or `timeout` passes.
-  // DEADLINE_EXCEEDED MESSAGE_TIMEOUT: the node has published, but has not learned who subscribes.
-  // It still leaves. Subscribers may have got neither the messages nor a gap.
+  // waits for the messages of Send() and SendAsync(). That takes at most half of `timeout`. The
+  // remaining messages then fail, and new ones get NODE_NOT_READY until the leave has ended.
+  // Every `done` runs before it returns, unless it is called from a callback or cannot wait. With
+  // `post_callback`, do not call it on the thread that runs the callbacks while a `done` is due.
+  // DEADLINE_EXCEEDED MESSAGE_TIMEOUT: the node has left, but a `done` has not finished in time, or
+  // the node has published and has not learned who subscribes. In the second case subscribers may
+  // have got neither the messages nor a gap, and later calls return the error again.
   absl::Status Leave(std::chrono::milliseconds timeout);
   // For Agent: while it is set, topics and SendEvent fail with EVICTED.
   void SetEvicted(bool is_evicted);

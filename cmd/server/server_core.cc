@@ -264,7 +264,8 @@ absl::Status ServerCore::FlushTopics(std::chrono::milliseconds timeout) {
 }
 
 absl::Status ServerCore::Leave(std::chrono::milliseconds timeout) {
-  if (agent_->node().View()->standing.left) return absl::OkStatus();
+  // The program must still learn what the earlier leave has lost.
+  if (agent_->node().View()->standing.left) return agent_->node().Leave(timeout);
   output_.handlers().HoldUserEvents(true);
   log_->Write({LogLevel::kInfo, "leaving", {{"node", config_.node.name}}});
   backend_->state()->vips->AwaitHandover(/*for_restart=*/false);

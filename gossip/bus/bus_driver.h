@@ -228,6 +228,7 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   // The life cycle.
   Leave leave_ = Leave::kNotBegun;
   Promise promise_ = Promise::kNone;
+  absl::Status leave_flush_;        // the flush's result, which a repeated leave returns again
   bool is_finish_blocked_ = false;  // a client of sottod may still publish
   bool is_stopped_ = false;         // the host must no longer be called
 

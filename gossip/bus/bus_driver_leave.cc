@@ -38,13 +38,12 @@ void BusDriver::BeginLeave(std::chrono::milliseconds timeout,
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return done(NodeStopped());
   if (leave_ == Leave::kNotBegun) leave_ = Leave::kBegun;
-  if (!local_.membership().ok()) return done(absl::OkStatus());
+  if (!local_.membership().ok()) return done(leave_flush_);
   // A frozen subscriber can use up the flush's time, and the others still need their marks.
   const Instant end = Deadline(std::min(timeout, kWaitMax) * 3 / 2);
   const auto send_marks = [this, end, done] {
-    SendEndMarks(end, [this, done, flushed = CheckLeaveFlush()] {
-      done(is_stopped_ ? NodeStopped() : flushed);
-    });
+    leave_flush_.Update(CheckLeaveFlush());
+    SendEndMarks(end, [this, done] { done(is_stopped_ ? NodeStopped() : leave_flush_); });
   };
   const Instant flush_end = Deadline(timeout);
   ContinueLeave(FlushCondition(), bus::kDrainWait, flush_end,

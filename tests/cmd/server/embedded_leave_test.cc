@@ -44,6 +44,7 @@ TEST_F(CutOffServer, TheProgramsLeaveFailsAndStillLeaves) {
 TEST_F(CutOffServer, TheOperatorsLeaveReportsOnlyTheAnnouncement) {
   const HttpReply reply = UnixHttp(lab_->File(1, "admin.sock")).Post("/v1/leave", "{}");
   EXPECT_THAT(reply.body, ::testing::HasSubstr(R"("heard":true)"));
+  EXPECT_THAT(server_->Leave(Seconds(30)), HasCode("MESSAGE_TIMEOUT"));
 }
 
 }  // namespace

@@ -83,6 +83,7 @@ TEST_F(NodeLeaveTest, APublisherThatReachedNoSeedLeavesAndFails) {
   EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(left));
   EXPECT_EQ(absl::OkStatus(), AnnouncementStatus(left));
   EXPECT_TRUE(job->View()->standing.left);
+  EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(job->Leave(seconds(1))));
 }
 
 TEST_F(NodeLeaveTest, AnEvictedPublisherSucceeds) {
@@ -158,6 +159,13 @@ TEST_F(NodeLeaveTest, InACallbackItLeavesTheResultsForLater) {
   });
   EXPECT_EQ(0, expired_at_return.get_future().get());
   EXPECT_TRUE(Eventually([&] { return expired_ == 1; }));
+}
+
+TEST_F(NodeLeaveTest, ACallbackThatOutlastsTheTimeoutFailsIt) {
+  StartPair();
+  const auto done = [this](const absl::Status&) { released_.wait(); };
+  ASSERT_TRUE(sender_->SendAsync("receiver", "job", seconds(30), done).ok());
+  EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(sender_->Leave(std::chrono::milliseconds(200))));
 }
 
 TEST_F(NodeLeaveTest, TheDestructorRunsNoCallback) {
