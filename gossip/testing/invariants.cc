@@ -1,6 +1,7 @@
 #include "gossip/testing/invariants.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 #include <variant>
 
@@ -16,6 +17,23 @@ size_t Digits(size_t n) {
   size_t digits = 1;
   for (; n >= 10; n /= 10) ++digits;
   return digits;
+}
+
+// Whether the packet is a question of Suspicions::AskAbout, which shows the accusation.
+bool IsQuestionAboutSuspect(const Packet& packet) {
+  if (packet.messages.size() != 1 || packet.statements.size() != 1) return false;
+  const auto* want = std::get_if<WantOwner>(&packet.messages[0]);
+  const Statement& statement = *packet.statements[0];
+  return want != nullptr && want->name == statement.subject && !IsOwnersKind(statement.kind);
+}
+
+// The questions about one suspect during an outage tolerance. Each round asks two members. The
+// pauses double from a third of the shortest suspicion, and four rounds follow at the end.
+uint32_t QuestionsDuringTolerance(const ProtocolOptions& options) {
+  if (options.outage_tolerance == Duration()) return 0;
+  const Duration first = options.probe_interval * options.suspicion_alpha / 3;
+  const auto pauses = static_cast<uint64_t>(options.outage_tolerance.nanos() / first.nanos());
+  return 2 * (static_cast<uint32_t>(std::bit_width(pauses)) + 4);
 }
 
 }  // namespace
@@ -208,6 +226,10 @@ void Invariants::OnSend(uint32_t node, const SendPacket& send, size_t members, b
       }
     } else if (statement->subject == process.name && process.accusations_due > 0) {
       --process.accusations_due;
+      continue;
+    }
+    if (IsQuestionAboutSuspect(send.packet) &&
+        ++process.questions[PrefixOf(statement->hash)] <= QuestionsDuringTolerance(options_)) {
       continue;
     }
     // Twice: a row that was dropped, or lost a tie, may be told anew.

@@ -72,7 +72,8 @@ class Invariants {
     Incarnation incarnation;
     std::map<std::string, Seen, std::less<>> seen;
     std::map<std::string, Incarnation, std::less<>> stored;
-    std::unordered_map<uint64_t, uint32_t> sends;  // by statement
+    std::unordered_map<uint64_t, uint32_t> sends;      // by statement
+    std::unordered_map<uint64_t, uint32_t> questions;  // by the accusation that they show
     std::map<std::string, uint32_t, std::less<>> answers_due;
     uint32_t accusations_due = 0;  // of itself
   };

@@ -231,6 +231,28 @@ TEST_F(InvariantsTest, AStatementIsSentOnForEver) {
   EXPECT_EQ(Broken(), "beyond a limit");
 }
 
+TEST_F(InvariantsTest, AToleranceAllowsMoreQuestionsAboutASuspectButNoMoreRelays) {
+  const StatementRef accusation =
+      FakeAccusation(StatementKind::kSuspect, "c", Incarnation::Of(1, 1), "b");
+  const auto count_allowed = [&](Duration tolerance, std::vector<Message> messages) {
+    ProtocolOptions options = ProtocolOptions::Lan();
+    options.outage_tolerance = tolerance;
+    Invariants invariants(options);
+    invariants.OnStart(0, "a");
+    invariants.OnSigned("b", *accusation);
+    const SendPacket send{FakeAlive(b_, Incarnation::Of(1, 1)),
+                          {std::move(messages), {accusation}}};
+    int sends = 0;
+    for (; sends < 100 && !invariants.violation(); ++sends) invariants.OnSend(0, send, 3, true);
+    return sends - 1;
+  };
+  const Duration tolerance = Duration::Seconds(360);
+  const int relays = count_allowed(Duration(), {});
+  EXPECT_EQ(relays, count_allowed(tolerance, {}));
+  EXPECT_EQ(relays, count_allowed(Duration(), {WantOwner{"c"}}));
+  EXPECT_EQ(relays + 26, count_allowed(tolerance, {WantOwner{"c"}}));
+}
+
 TEST_F(InvariantsTest, AnswersAndFavoursToTheDeadAreNotBroadcasts) {
   SendPacket send;
   send.to = Signed(FakeAlive(b_, Incarnation::Of(1, 1)));
