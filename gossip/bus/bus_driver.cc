@@ -141,10 +141,10 @@ void BusDriver::OnEndedProcesses(const DeliverEndedProcesses& ended) {
   StepLater();
 }
 
-void BusDriver::OnSuspended() {
+void BusDriver::OnSuspended(Duration lasted) {
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return;
-  machine_.gap_rules().OnSuspended(host_.Now());
+  machine_.gap_rules().OnSuspended(host_.Now(), lasted);
   DeliverRuleGaps();
 }
 

@@ -103,7 +103,7 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   void OnQuery(const ReceivedQuery& query);
   void OnEndedProcesses(const DeliverEndedProcesses& ended);
   // The host was suspended, which the node's clock does not show.
-  void OnSuspended();
+  void OnSuspended(Duration lasted);
   // Refuses publishers from now on, and flushes within `timeout`. The end marks may take half as
   // long again. Beside the flush, it waits for the messages of Send(). Then it calls `done` under
   // the node lock. CANCELLED: the node has stopped. MESSAGE_TIMEOUT: subscribers may get neither

@@ -207,7 +207,7 @@ void NodeCore::CheckSuspended(const ClockReading& reading) {
   const Duration lasted = clocks_.TakeSuspended(reading);
   if (lasted == Duration()) return;
   context_.protocol().HandleSuspended(SteadyNow(), lasted);
-  parts_->bus.driver().OnSuspended();
+  parts_->bus.driver().OnSuspended(lasted);
   RunActions();
 }
 

@@ -8,6 +8,15 @@ constexpr size_t kFixed64Bytes = 9;
 constexpr size_t kFrameBytes = 6;
 constexpr size_t kVarintBytes = 11;  // of 64 bits, with its tag
 
+size_t SizeOfEntries(const std::vector<EndedProcess>& entries) {
+  constexpr size_t kPresumedFieldsBytes = 5;
+  size_t bytes = 0;
+  for (const EndedProcess& entry : entries) {
+    bytes += kEndedProcessBytesMax - (entry.is_presumed ? 0 : kPresumedFieldsBytes);
+  }
+  return bytes;
+}
+
 struct SizeOf {
   size_t operator()(const Ping&) const { return kFrameBytes + kFixed64Bytes; }
   size_t operator()(const Ack& ack) const {
@@ -30,8 +39,8 @@ struct SizeOf {
     return kFrameBytes + 2 * kFixed64Bytes + 10 + delta.set.size() + delta.unset.size();
   }
   size_t operator()(const EndedProcesses& ended) const {
-    return kFrameBytes + 3 * kVarintBytes +
-           (ended.entries.size() + ended.oldest.size()) * kEndedProcessBytesMax;
+    return kFrameBytes + 3 * kVarintBytes + SizeOfEntries(ended.entries) +
+           SizeOfEntries(ended.oldest);
   }
 };
 

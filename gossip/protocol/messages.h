@@ -85,9 +85,12 @@ struct EndedProcess {
   BootId boot_id;
   Duration age;              // since a member saw the end
   bool is_presumed = false;  // it did not announce its leave, so it may still be running
+  Duration silent_for{};  // if presumed: it was a silent suspect for this long before the verdict
   friend bool operator==(const EndedProcess&, const EndedProcess&) = default;
 };
 inline constexpr Duration kEndedAgeMax = Duration::Hours(100 * 365 * 24);
+// Connected members declare a crashed process dead within this time of each other.
+inline constexpr Duration kEndedSilenceMax = Duration::Seconds(3);
 
 // A part of the sender's list of ended processes (ended/ended_exchange.h).
 struct EndedProcesses {
@@ -98,6 +101,7 @@ struct EndedProcesses {
   // age, and the oldest entries that remain.
   std::optional<Duration> dropped_age{};
   std::vector<EndedProcess> oldest{};
+  bool is_last = false;  // the sender has no entry after `through`
   friend bool operator==(const EndedProcesses&, const EndedProcesses&) = default;
 };
 
@@ -116,7 +120,7 @@ size_t WireSizeMax(const Message& message);
 size_t WireSizeMax(const Statement& statement);
 inline constexpr size_t kPacketOverheadBytes = 4;
 inline constexpr size_t kStatementFrameBytes = 6;  // around a statement's own bytes
-inline constexpr size_t kEndedProcessBytesMax = 21;
+inline constexpr size_t kEndedProcessBytesMax = 24;
 
 }  // namespace sotto
 

@@ -76,6 +76,17 @@ std::vector<StatementRef> Protocol::AccusationsForStream(std::string_view member
 
 Ack Protocol::MakeAck(uint64_t nonce) const { return router_->MakeAck(nonce); }
 
+std::optional<EndedProcesses> Protocol::TakeEndedProcesses(Instant now, const Source& to) {
+  MemberEntry* member = router_->At(now).members.FindOther(to.name);
+  if (!member || !member->Runs(to.boot_id)) return std::nullopt;
+  return router_->ended.TakeMessageFor(*member, /*bytes=*/SIZE_MAX);
+}
+
+void Protocol::HandleEndedProcesses(Instant now, const Source& from, const EndedProcesses& ended) {
+  const MemberEntry* member = router_->At(now).members.FindOther(from.name);
+  if (member && member->Runs(from.boot_id)) router_->ended.OnMessage(*member, ended);
+}
+
 void Protocol::HandleStreamUnsent(Instant now, uint64_t nonce) {
   router_->At(now).detector.prober().OnStreamUnsent(nonce);
 }

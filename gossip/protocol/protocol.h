@@ -86,6 +86,10 @@ class Protocol {
                          const Ack& ack);
   // The reply to a ping over a stream.
   Ack MakeAck(uint64_t nonce) const;
+  // What a ping or an ack over a stream carries, so that a member without UDP learns of ended
+  // processes. The receiver passes it to HandleEndedProcesses before it replies.
+  std::optional<EndedProcesses> TakeEndedProcesses(Instant now, const Source& to);
+  void HandleEndedProcesses(Instant now, const Source& from, const EndedProcesses& ended);
   // The accusation of `member`, or null unless it is suspect. After an ack over a stream, the
   // driver sends it over that stream, asks for the member's own statement, and passes the reply to
   // HandleSyncTable. This lets a member refute although its datagrams are lost.

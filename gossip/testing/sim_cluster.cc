@@ -742,6 +742,7 @@ std::chrono::nanoseconds SimCluster::HealBound() const { return impl_->world().H
 std::string SimCluster::Report() const { return impl_->Report(); }
 void SimCluster::Note(std::string_view text) { impl_->log().AddNote(std::string(text)); }
 SimLog& LogOf(SimCluster& sim) { return sim.impl_->log(); }
+sim::Network& NetworkOf(SimCluster& cluster) { return cluster.impl_->world().network(); }
 
 uint64_t SimCluster::callback_exceptions() const {
   uint64_t count = 0;

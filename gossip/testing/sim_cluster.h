@@ -32,6 +32,10 @@
 #include "gossip/node.h"
 #include "gossip/protocol/bus/frames.h"
 
+namespace sotto::sim {
+class Network;
+}  // namespace sotto::sim
+
 namespace sotto::testing {
 
 class SimLog;
@@ -183,7 +187,8 @@ class SimCluster {
   bool broken() const;
 
  private:
-  friend SimLog& LogOf(SimCluster& sim);  // for Chaos
+  friend SimLog& LogOf(SimCluster& sim);                // for Chaos
+  friend sim::Network& NetworkOf(SimCluster& cluster);  // for sotto's own tests
 
   class Impl;
   std::unique_ptr<Impl> impl_;

@@ -333,7 +333,19 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
           [](Protocol& core, Instant now) { core.HandleDialled(now); });
     MeasureRoundTrip(exchange->client, exchange->server);
     Node& here = At(exchange->client);
-    const Node& server = At(exchange->server);
+    Node& server = At(exchange->server);
+    const auto pass_ended = [this](Node& from, Node& to) {
+      std::optional<EndedProcesses> ended;
+      Input(from, "take ended", [&](Protocol& core, Instant now) {
+        ended = core.TakeEndedProcesses(now, to.AsSource());
+      });
+      if (!ended) return;
+      Input(to, "ended", [&](Protocol& core, Instant now) {
+        core.HandleEndedProcesses(now, from.AsSource(), *ended);
+      });
+    };
+    pass_ended(here, server);
+    pass_ended(server, here);
     Input(here, "ack", [&](Protocol& core, Instant now) {
       core.HandleStreamReply(now, ping, server.AsSource(), server.core->MakeAck(ping.nonce));
     });

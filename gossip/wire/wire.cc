@@ -129,25 +129,45 @@ void PutEndedList(const std::vector<EndedProcess>& processes, WireEndedList* out
     Put(process.boot_id.bytes, entry->mutable_boot_id());
     entry->set_age_ms(EncodeEndedAge(process.age));
     entry->set_is_presumed(process.is_presumed);
+    entry->set_silent_ms(
+        static_cast<uint32_t>(std::min(process.silent_for, kEndedSilenceMax).millis()));
   }
+}
+
+void PutEndedProcesses(const EndedProcesses& ended, wire::EndedProcesses* out) {
+  PutEndedList(ended.entries, out->mutable_entries());
+  out->set_through(ended.through);
+  out->set_confirmed(ended.confirmed);
+  out->set_dropped_age_ms(EncodeEndedAge(ended.dropped_age.value_or(Duration())));
+  PutEndedList(ended.oldest, out->mutable_oldest());
+  out->set_is_last(ended.is_last);
 }
 
 bool DecodeEndedList(const WireEndedList& in, std::vector<EndedProcess>* out) {
   for (const wire::EndedProcess& entry : in) {
     EndedProcess process{{}, DecodeEndedAge(entry.age_ms()), entry.is_presumed()};
+    if (process.is_presumed) {
+      process.silent_for = std::min(Duration::Millis(entry.silent_ms()), kEndedSilenceMax);
+    }
     if (!CopyExactly(entry.boot_id(), &process.boot_id.bytes)) return false;
     out->push_back(process);
   }
   return true;
 }
 
-bool DecodeEndedProcesses(const wire::EndedProcesses& in, std::vector<Message>* out) {
-  EndedProcesses ended{.through = in.through(), .confirmed = in.confirmed()};
-  if (!DecodeEndedList(in.entries(), &ended.entries)) return false;
-  if (!DecodeEndedList(in.oldest(), &ended.oldest)) return false;
+std::optional<EndedProcesses> DecodeEndedProcesses(const wire::EndedProcesses& in) {
+  EndedProcesses ended{
+      .through = in.through(), .confirmed = in.confirmed(), .is_last = in.is_last()};
+  if (!DecodeEndedList(in.entries(), &ended.entries)) return std::nullopt;
+  if (!DecodeEndedList(in.oldest(), &ended.oldest)) return std::nullopt;
   if (!ended.oldest.empty()) ended.dropped_age = DecodeEndedAge(in.dropped_age_ms());
-  out->push_back(std::move(ended));
-  return true;
+  return ended;
+}
+
+// Of a stream's ping or ack. An invalid list is ignored, and so never confirmed.
+template <typename WireProbe>
+std::optional<EndedProcesses> EndedProcessesOf(const WireProbe& in) {
+  return in.has_ended() ? DecodeEndedProcesses(in.ended()) : std::nullopt;
 }
 
 struct MessageEncoder {
@@ -176,12 +196,7 @@ struct MessageEncoder {
     delta->set_unset(m.unset);
   }
   void operator()(const EndedProcesses& m) const {
-    wire::EndedProcesses* ended = out->mutable_ended_processes();
-    PutEndedList(m.entries, ended->mutable_entries());
-    ended->set_through(m.through);
-    ended->set_confirmed(m.confirmed);
-    ended->set_dropped_age_ms(EncodeEndedAge(m.dropped_age.value_or(Duration())));
-    PutEndedList(m.oldest, ended->mutable_oldest());
+    PutEndedProcesses(m, out->mutable_ended_processes());
   }
 };
 
@@ -217,8 +232,12 @@ bool DecodeMessage(const wire::Message& in, std::vector<Message>* out) {
       out->push_back(StateDelta{delta.head(), delta.base(), delta.set(), delta.unset()});
       return true;
     }
-    case wire::Message::kEndedProcesses:
-      return DecodeEndedProcesses(in.ended_processes(), out);
+    case wire::Message::kEndedProcesses: {
+      std::optional<EndedProcesses> ended = DecodeEndedProcesses(in.ended_processes());
+      if (!ended) return false;
+      out->push_back(*std::move(ended));
+      return true;
+    }
     case wire::Message::KIND_NOT_SET:
       return true;
   }
@@ -553,10 +572,14 @@ struct StreamEncoder {
     for (const Hash256& hash : m.hashes) Put(hash.bytes, list->add_items());
   }
   void operator()(const CertificateBundle& m) const { Fill(m.ders, out->mutable_certificates()); }
-  void operator()(const StreamPing& m) const { out->mutable_ping()->set_nonce(m.nonce); }
+  void operator()(const StreamPing& m) const {
+    out->mutable_ping()->set_nonce(m.nonce);
+    if (m.ended) PutEndedProcesses(*m.ended, out->mutable_ping()->mutable_ended());
+  }
   void operator()(const StreamAck& m) const {
     out->mutable_ack()->set_nonce(m.nonce);
     PutAck(m.complete, out->mutable_ack()->mutable_complete());
+    if (m.ended) PutEndedProcesses(*m.ended, out->mutable_ack()->mutable_ended());
   }
   void operator()(const StreamBusy& m) const {
     out->mutable_busy()->set_retry_after_ms(m.retry_after_ms);
@@ -669,9 +692,9 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
     case wire::StreamMessage::kCertificates:
       return CertificateBundle{Take(in.mutable_certificates()->mutable_items())};
     case wire::StreamMessage::kPing:
-      return StreamPing{in.ping().nonce()};
+      return StreamPing{in.ping().nonce(), EndedProcessesOf(in.ping())};
     case wire::StreamMessage::kAck:
-      return StreamAck{in.ack().nonce(), AckOf(in.ack().complete())};
+      return StreamAck{in.ack().nonce(), AckOf(in.ack().complete()), EndedProcessesOf(in.ack())};
     case wire::StreamMessage::kBusy:
       return StreamBusy{in.busy().retry_after_ms()};
     case wire::StreamMessage::kWantStatement:

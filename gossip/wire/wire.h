@@ -189,11 +189,13 @@ struct CertificateBundle {
 };
 struct StreamPing {
   uint64_t nonce = 0;
+  std::optional<EndedProcesses> ended{};
   friend bool operator==(const StreamPing&, const StreamPing&) = default;
 };
 struct StreamAck {
   uint64_t nonce = 0;
   Ack complete;  // with all digests
+  std::optional<EndedProcesses> ended{};
   friend bool operator==(const StreamAck&, const StreamAck&) = default;
 };
 struct StreamBusy {

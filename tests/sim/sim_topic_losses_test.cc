@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/protocol/rng.h"
+#include "gossip/testing/network.h"
 #include "gossip/testing/sim_cluster.h"
 #include "gossip/testing/world.h"
 #include "tests/support/seeds.h"
@@ -179,8 +180,10 @@ class OutageRun {
       cluster_.RunFor(20s + 1ms * rng_.Below(5'000));
       if (!cluster_.RunUntil([&] { return cluster_.Agreed(); }, 15min)) return cluster_.Report();
       RunOutage(job);
-      // The end of a crashed job is known only after its verdict.
-      cluster_.RunUntil([&] { return !IsLiving(*cluster_.StateAt(0, cluster_.Name(job))); }, 15min);
+      // The time counts from the repair, or from the job's end if that is later. The end of a
+      // crashed job is known only after its verdict.
+      const auto is_dead = [&] { return !IsLiving(*cluster_.StateAt(0, cluster_.Name(job))); };
+      if (!has_job_left_) cluster_.RunUntil(is_dead, 15min);
       cluster_.RunUntil([&] { return ledger_.IsComplete(); }, is_wan_ ? 2min : 20s);
       if (std::string loss = ledger_.FindSilentLoss(); !loss.empty()) return loss;
     }
@@ -196,8 +199,7 @@ class OutageRun {
     if (is_wan_ || rng_.Chance(3, 4)) {
       options.protocol = is_wan_ ? ProtocolOptions::Wan() : ProtocolOptions::Lan();
     }
-    if (seed % 2 == 0) tolerance_ = rng_.Chance(1, 2) ? 30s : 360s;
-    options.protocol.outage_tolerance = tolerance_;
+    if (seed % 2 == 0) options.protocol.outage_tolerance = rng_.Chance(1, 2) ? 30s : 360s;
     return options;
   }
 
@@ -239,9 +241,8 @@ class OutageRun {
       cluster_.RunFor(DrawLength() / 20);
       ledger_.Publish(job, "t");
     }
-    // With a tolerance, a crashed job stays a suspect for long. The simulator counts the repeated
-    // questions about it against its limit on relays.
-    if (rng_.Chance(3, 4) || tolerance_ > 0s) {
+    has_job_left_ = rng_.Chance(3, 4);
+    if (has_job_left_) {
       if (rng_.Chance(1, 2)) cluster_.topics(job).Finish();
       cluster_.Leave(job);
       cluster_.RunUntil([&] { return cluster_.View(job)->standing.left; }, 10s);
@@ -251,7 +252,7 @@ class OutageRun {
 
   Rng rng_;
   const bool is_wan_ = rng_.Chance(1, 8);
-  std::chrono::seconds tolerance_ = 0s;
+  bool has_job_left_ = false;
   testing::SimCluster cluster_;
   LossLedger ledger_{cluster_};
 };
@@ -260,6 +261,53 @@ TEST(TopicLossesTest, AnAbsentSubscriberGetsAGapForAPublisherThatCameAndWent) {
   const SeedRange seeds = SeedsFromEnvironment(48);
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     EXPECT_EQ(OutageRun(seed).Run(), "") << "SIM_SEED=" << seed;
+  }
+}
+
+enum class BadLinks { kSubscriberLacksUdp, kWitnessLacksUdp, kSubscriberBehindRelay };
+
+// Only n0 meets the job, and only n4 subscribes. The tolerance keeps the cut from causing a gap.
+std::string RunJobBehindBadLinks(uint64_t seed, BadLinks links) {
+  constexpr uint32_t kJob = 5;
+  testing::SimOptions options{.nodes = 6, .seed = seed, .protocol = ProtocolOptions::Lan()};
+  options.protocol.outage_tolerance = 30s;
+  testing::SimCluster cluster(options);
+  LossLedger ledger(cluster);
+  for (uint32_t node = 0; node < kJob; ++node) cluster.Start(node);
+  cluster.RunFor(20s);
+  const auto repair = [&] {
+    cluster.Heal();
+    for (uint32_t other = 0; other < kJob; ++other) {
+      if (links == BadLinks::kSubscriberBehindRelay) {
+        if (other < 3) cluster.CutOneWay(other, 4);
+        continue;
+      }
+      const uint32_t node = links == BadLinks::kSubscriberLacksUdp ? 4 : 0;
+      NetworkOf(cluster).Set(node, other, {.drops_datagrams = true});
+      NetworkOf(cluster).Set(other, node, {.drops_datagrams = true});
+    }
+  };
+  repair();
+  ledger.Subscribe(4, "t");
+  cluster.RunFor(2min);
+  cluster.Partition({{0, kJob}, {1, 2, 3, 4}});
+  cluster.Start(kJob);
+  ledger.Publish(kJob, "t");
+  EXPECT_TRUE(cluster.RunUntil([&] { return cluster.StateAt(0, "n5").has_value(); }, 10s));
+  cluster.Leave(kJob);
+  cluster.RunUntil([&] { return cluster.View(kJob)->standing.left; }, 10s);
+  cluster.Crash(kJob);
+  cluster.RunFor(2s);
+  repair();
+  cluster.RunFor(20s);
+  return ledger.FindSilentLoss();
+}
+
+TEST(TopicLossesTest, TheGapNeedsNeitherUdpNorADirectLink) {
+  const SeedRange seeds = SeedsFromEnvironment(12);
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
+    EXPECT_EQ(RunJobBehindBadLinks(seed, static_cast<BadLinks>(seed % 3)), "")
+        << "SIM_SEED=" << seed;
   }
 }
 
@@ -298,10 +346,10 @@ TEST(TopicLossesTest, APublisherThatLeavesRightAfterThePauseLosesNothingSilently
 // Subscribes to "t", and records the gaps.
 class GapRecorder {
  public:
-  GapRecorder(testing::SimCluster& cluster, uint32_t node) {
-    const auto on_item = [this](const TopicItem& item) {
-      // The tests use a name again for each deploy, which new names would avoid.
-      if (item.kind != TopicItem::kGap || item.reason == GapReason::kSenderRestarted) return;
+  GapRecorder(testing::SimCluster& cluster, uint32_t node, bool skips_restarts = false) {
+    const auto on_item = [this, skips_restarts](const TopicItem& item) {
+      if (item.kind != TopicItem::kGap) return;
+      if (skips_restarts && item.reason == GapReason::kSenderRestarted) return;
       absl::StrAppend(&gaps_, std::string(item.from), ":", std::string(ToString(item.reason)), " ");
     };
     subscription_ = cluster.topics(node).Subscribe("t", on_item).value();
@@ -346,14 +394,58 @@ TEST(TopicLossesTest, PausesUnderFiveSecondsAreNoGap) {
   }
 }
 
-// n0 to n2 run for good. The other three are replaced in turn, so they get and pass on full lists.
-TEST(TopicLossesTest, CleanDeploysAreNoGapHoweverManyCameBefore) {
+// The members' verdicts come at different times.
+TEST(TopicLossesTest, ACrashIsOneGap) {
+  const SeedRange seeds = SeedsFromEnvironment(12);
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
+    testing::SimOptions options{.nodes = 5, .seed = seed};
+    if (seed % 2 == 0) options.protocol = ProtocolOptions::Lan();
+    testing::SimCluster cluster(options);
+    cluster.StartAll();
+    cluster.RunFor(20s);
+    GapRecorder recorder(cluster, 0);
+    cluster.RunFor(2s);
+    cluster.Crash(4);
+    cluster.RunFor(1min);
+    EXPECT_EQ(recorder.Take(), "n4:sender_gone ") << "SIM_SEED=" << seed;
+  }
+}
+
+// n0 to n2 run for good. Each other node replaces the third one before it.
+TEST(TopicLossesTest, CleanDeploysWithNewNamesAreNoGapAtAll) {
+  testing::SimCluster cluster({.nodes = 320, .protocol = ProtocolOptions::Lan()});
+  std::map<uint32_t, GapRecorder> recorders;
+  for (uint32_t node = 0; node < cluster.size(); ++node) {
+    cluster.Start(node);
+    ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Agreed(); }, 1min));
+    cluster.RunFor(100ms);
+    if (node > 0) recorders.try_emplace(node, cluster, node);
+    if (node < 6) continue;
+    const uint32_t old = node - 3;
+    recorders.erase(old);
+    cluster.RunFor(50ms);
+    ASSERT_TRUE(cluster.topics(old).Publish("t", "x", 0ms).ok());
+    cluster.topics(old).Finish();
+    cluster.Leave(old);
+    ASSERT_TRUE(cluster.RunUntil([&] { return cluster.View(old)->standing.left; }, 10s));
+    cluster.Crash(old);
+    cluster.RunFor(1s);
+    for (auto& [reader, recorder] : recorders) {
+      ASSERT_EQ(recorder.Take(), "") << "n" << reader << " after the leave of n" << old;
+    }
+  }
+}
+
+// n0 to n2 run for good. The other three restart in turn, so they get and pass on full lists.
+TEST(TopicLossesTest, CleanRestartsCauseOnlyTheirOwnGapHoweverManyCameBefore) {
   const uint64_t deploys = std::min<uint64_t>(SeedsFromEnvironment(40).count * 25, 5'000);
   testing::SimCluster cluster({.nodes = 6, .protocol = ProtocolOptions::Lan()});
   cluster.StartAll();
   cluster.RunFor(20s);
   std::map<uint32_t, GapRecorder> recorders;
-  for (uint32_t node = 0; node < cluster.size(); ++node) recorders.try_emplace(node, cluster, node);
+  for (uint32_t node = 0; node < cluster.size(); ++node) {
+    recorders.try_emplace(node, cluster, node, /*skips_restarts=*/true);
+  }
   cluster.RunFor(1s);
   for (uint64_t deploy = 0; deploy < deploys; ++deploy) {
     const auto node = static_cast<uint32_t>(3 + deploy % 3);
@@ -364,7 +456,7 @@ TEST(TopicLossesTest, CleanDeploysAreNoGapHoweverManyCameBefore) {
     cluster.Leave(node);
     cluster.RunFor(1s);
     cluster.Restart(node);
-    recorders.try_emplace(node, cluster, node);
+    recorders.try_emplace(node, cluster, node, /*skips_restarts=*/true);
     ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Agreed(); }, 1min));
     cluster.RunFor(100ms);
     recorders.at(node).Take();  // its join is a gap

@@ -32,13 +32,27 @@ constexpr std::chrono::milliseconds kTurnLook{50};
 // In a mass join, a connection waits in the contact's listen queue. A redial would go to its end.
 constexpr std::chrono::seconds kJoinHandshakeTimeout{10};
 
+std::optional<EndedProcesses> TakeEndedFor(Conversation& talk) {
+  std::optional<EndedProcesses> ended =
+      talk.context().protocol().TakeEndedProcesses(SteadyNow(), talk.peer());
+  talk.context().RunActions();
+  return ended;
+}
+
+void ApplyEnded(Conversation& talk, const std::optional<EndedProcesses>& ended) {
+  if (!ended) return;
+  talk.context().protocol().HandleEndedProcesses(SteadyNow(), talk.peer(), *ended);
+  talk.context().RunActions();
+}
+
 awaitable<std::optional<StreamAck>> AwaitAck(std::shared_ptr<Conversation> talk, uint64_t nonce) {
-  StreamMessage ping = StreamPing{nonce};
+  StreamMessage ping = StreamPing{nonce, TakeEndedFor(*talk)};
   const absl::Status status = co_await talk->Send(std::move(ping));
   if (!status.ok()) co_return std::nullopt;
   const absl::StatusOr<StreamMessage> answer = co_await talk->Next();
   const StreamAck* ack = answer.ok() ? std::get_if<StreamAck>(&*answer) : nullptr;
   if (ack == nullptr || ack->nonce != nonce) co_return std::nullopt;
+  ApplyEnded(*talk, ack->ended);
   co_return *ack;
 }
 
@@ -319,7 +333,8 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     co_return co_await ApplyStatements(talk, std::move(*told));
   }
   if (const auto* ping = std::get_if<StreamPing>(&message)) {
-    StreamMessage ack = StreamAck{ping->nonce, protocol.MakeAck(ping->nonce)};
+    ApplyEnded(*talk, ping->ended);
+    StreamMessage ack = StreamAck{ping->nonce, protocol.MakeAck(ping->nonce), TakeEndedFor(*talk)};
     co_return co_await talk->Send(std::move(ack));
   }
   if (const auto* want = std::get_if<WantStatement>(&message)) {

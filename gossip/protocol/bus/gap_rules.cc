@@ -11,8 +11,8 @@ namespace {
 
 // Many more than the members' lists of ended processes can name.
 constexpr size_t kRemovedPeersKept = 4'096;
-// Connected members declare a crashed process dead within this time of each other.
-constexpr Duration kVerdictsDifferBy = Duration::Seconds(3);
+// A suspend of this length is a gap. Such a node has lost packets, and may be taken for dead.
+constexpr Duration kSuspendWithGap = Duration::Seconds(1);
 
 // COMPAT(0.9.0): the other constants are for SetLateStepIsGap.
 // A process needs about this long to join, publish and end, because its first Publish() waits at
@@ -42,10 +42,10 @@ void GapRules::OnUnreachableNotice(const std::string& from) {
 }
 
 // A listed process reports its losses through its stream, and its end causes a gap or has a mark.
-// Only a process that outlived this node's verdict can have lost more.
+// Only a process that outlived this node's verdict can have lost more. Another member's later
+// verdict suggests that, unless that member already suspected the process at this node's verdict.
 void GapRules::OnEnded(Instant now, const EndedProcess& process) {
-  Instant ended = now - process.age;
-  if (process.is_presumed) ended = ended - kVerdictsDifferBy;
+  const Instant ended = TimeOf(now, process.age + process.silent_for);
   const auto listed = peers_.find(process.boot_id);
   if (listed != peers_.end() && listed->second.status != Peer::kUnlisted) {
     Peer& peer = listed->second;
@@ -58,7 +58,7 @@ void GapRules::OnEnded(Instant now, const EndedProcess& process) {
 }
 
 void GapRules::OnEndsMissed(Instant now, Duration age) {
-  for (std::string& topic : subscriptions_.CoverEnd(now, now - age)) {
+  for (std::string& topic : subscriptions_.CoverEnd(now, TimeOf(now, age))) {
     gaps_.push_back({std::move(topic),
                      std::make_shared<const Delivery>(Delivery{.gap = GapReason::kOverflow})});
   }
@@ -74,6 +74,17 @@ void GapRules::OnPeerRemoved(Instant now, const Peer& peer) {
   if (removed_order_.size() <= kRemovedPeersKept) return;
   removed_.erase(removed_order_.front());
   removed_order_.pop_front();
+}
+
+void GapRules::OnSuspended(Instant now, Duration lasted) {
+  if (lasted >= kSuspendWithGap) return ReportPause(now);
+  suspended_at_ = now;
+  suspended_for_ = suspended_for_ + lasted;
+}
+
+// An age includes the suspends that this node's clock has skipped.
+Instant GapRules::TimeOf(Instant now, Duration age) const {
+  return std::max(now - age, std::min(now - age + suspended_for_, suspended_at_));
 }
 
 void GapRules::ReportPause(Instant now) {

@@ -45,8 +45,8 @@ class GapRules {
   // A member has said by gossip that its messages do not reach this node.
   void OnUnreachableNotice(const std::string& from);
 
-  // The host was suspended. It lost packets, and its clock cannot be compared with any age.
-  void OnSuspended(Instant now) { ReportPause(now); }
+  // The host was suspended, which `now` does not show. A short suspend causes no gap.
+  void OnSuspended(Instant now, Duration lasted);
 
   // COMPAT(0.9.0): such a member does not report the publishers that it met. While one is alive,
   // a late step counts as an outage.
@@ -61,12 +61,17 @@ class GapRules {
   // For every subscription.
   void ReportGap(GapReason reason, const std::string& from = {});
   void ReportPause(Instant now);
+  // The latest time on this node's clock at which something of this age happened.
+  Instant TimeOf(Instant now, Duration age) const;
 
   Subscriptions& subscriptions_;
   std::map<BootId, Peer>& peers_;
   // The last listed peers that were removed. Gaps cover the losses of each until the given time.
   std::map<BootId, Instant> removed_;
   std::deque<BootId> removed_order_;
+  // The last suspend that caused no gap, and the total length of those.
+  Instant suspended_at_;
+  Duration suspended_for_;
   bool is_late_step_gap_ = false;
   bool is_isolated_ = false;                  // its end has not caused a gap yet
   bool is_minority_ = false;                  // likewise

@@ -35,22 +35,27 @@ void EndedExchange::OnMemberChanged(std::string_view name, const MemberEntry* /*
   progress.boot_id = member->alive->alive->boot_id;
   Seen seen = member->state == MemberState::kLeft ? Seen::kLeft : Seen::kDead;
   if (member->IsLiving()) seen = Seen::kRunning;
+  const Instant suspected =
+      std::exchange(progress.suspected, member->suspicion ? member->since : Instant::Never());
   if (std::exchange(progress.seen, seen) == seen || seen == Seen::kRunning) return;
-  Witness(progress.boot_id, seen == Seen::kDead);
+  if (seen == Seen::kLeft) return Witness(progress.boot_id, false);
+  const Instant silent_since =
+      std::min(host_.now(), std::max({suspected, member->heard, member->answered}));
+  Witness(progress.boot_id, true, std::min(host_.now() - silent_since, kEndedSilenceMax));
 }
 
 // A process that was presumed dead can return and end again, so this replaces such an entry.
-void EndedExchange::Witness(const BootId& boot_id, bool is_presumed) {
+void EndedExchange::Witness(const BootId& boot_id, bool is_presumed, Duration silent_for) {
   const EndedList::Entry* known = list_.Find(boot_id);
   if (known != nullptr && !known->is_presumed) return;
-  const EndedProcess process{boot_id, Duration(), is_presumed};
+  const EndedProcess process{boot_id, Duration(), is_presumed, silent_for};
   list_.Put(host_.now(), process);
   host_.Output(DeliverEndedProcesses{{process}});
 }
 
 // ---- the exchange -------------------------------------------------------------------------------
 
-std::optional<Message> EndedExchange::TakeMessageFor(MemberEntry& member, size_t bytes) {
+std::optional<EndedProcesses> EndedExchange::TakeMessageFor(MemberEntry& member, size_t bytes) {
   EndedProgress& progress = member.ended;
   const bool has_entries = progress.confirmed < list_.last_number();
   if (!has_entries && progress.to_confirm == 0) return std::nullopt;
@@ -82,6 +87,11 @@ bool EndedExchange::OnMessage(const MemberEntry& from, const Message& message) {
     process.age = LessClockDrift(process.age);
     news.processes.push_back(process);
   }
+  if (ended->is_last && is_trusted) {
+    if (const std::optional<Duration> age = NoteCaughtUp()) {
+      news.missed_age = std::min(*age, news.missed_age.value_or(*age));
+    }
+  }
   if (news.missed_age || !news.processes.empty()) host_.Output(std::move(news));
   return true;
 }
@@ -110,6 +120,17 @@ bool EndedExchange::MayLackDroppedEntries(const EndedProcesses& message) const {
            host_.now() - known->learned + kEndSpreadsWithin >= LessClockDrift(process.age);
   };
   return message.dropped_age && std::ranges::none_of(message.oldest, was_learned_in_time);
+}
+
+// A burst of ends can displace an entry from all lists before it has reached this node. The list
+// must therefore reach back to the last time that this node caught up. A suspect may have entries
+// that no reachable member has, so catching up counts only while there is none.
+std::optional<Duration> EndedExchange::NoteCaughtUp() {
+  const std::optional<Instant> horizon = list_.horizon();
+  const bool has_hole = horizon && *horizon > checked_until_;
+  if (host_.members().suspects() == 0) checked_until_ = host_.now() - kEndSpreadsWithin;
+  if (!has_hole) return std::nullopt;
+  return LessClockDrift(host_.now() - *horizon);
 }
 
 }  // namespace sotto

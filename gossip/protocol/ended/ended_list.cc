@@ -20,6 +20,7 @@ void EndedList::Put(Instant now, const EndedProcess& process) {
   Unlist(process.boot_id, entry);
   entry.ended = now - process.age;
   entry.is_presumed = process.is_presumed;
+  entry.silent_for = process.silent_for;
   // An entry that is too old for the list gets no number, so no member hears that it was dropped.
   if (by_end_.size() == kEndedProcessesMax && entry.ended < by_end_.begin()->first) {
     dropped_.push_back(process.boot_id);
@@ -51,7 +52,12 @@ void EndedList::DropOldest() {
 
 EndedProcess EndedList::Describe(Instant now, const BootId& boot_id) const {
   const Entry& entry = entries_.at(boot_id);
-  return {boot_id, now - entry.ended, entry.is_presumed};
+  return {boot_id, now - entry.ended, entry.is_presumed, entry.silent_for};
+}
+
+std::optional<Instant> EndedList::horizon() const {
+  if (by_end_.size() < kEndedProcessesMax) return std::nullopt;
+  return by_end_.begin()->first;
 }
 
 EndedProcesses EndedList::After(Instant now, uint64_t confirmed, size_t bytes) const {
@@ -65,13 +71,15 @@ EndedProcesses EndedList::After(Instant now, uint64_t confirmed, size_t bytes) c
   }
   size_t used = WireSizeMax(message);
   for (auto it = by_number_.upper_bound(confirmed); it != by_number_.end(); ++it) {
-    used += kEndedProcessBytesMax;
+    const EndedProcess process = Describe(now, it->second);
+    used += WireSizeMax(EndedProcesses{{process}}) - WireSizeMax(EndedProcesses());
     if (used > bytes) return message.entries.empty() ? EndedProcesses() : message;
-    message.entries.push_back(Describe(now, it->second));
+    message.entries.push_back(process);
     message.through = it->first;
   }
   if (used > bytes) return {};
   message.through = last_number_;
+  message.is_last = true;
   return message;
 }
 

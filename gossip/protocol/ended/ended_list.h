@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -26,6 +27,7 @@ class EndedList {
     Instant ended;
     Instant learned;
     bool is_presumed = false;
+    Duration silent_for{};
     uint64_t number = 0;  // 0: dropped
   };
 
@@ -36,6 +38,8 @@ class EndedList {
 
   // The number of the newest entry, or 0.
   uint64_t last_number() const { return last_number_; }
+  // The oldest end of a full list. Earlier ends may have been dropped or refused.
+  std::optional<Instant> horizon() const;
   // The entries after number `confirmed`, in a message of at most `bytes`.
   EndedProcesses After(Instant now, uint64_t confirmed, size_t bytes) const;
 

@@ -69,8 +69,9 @@ struct EndedProgress {
 
   BootId boot_id;
   Seen seen = Seen::kNothing;
-  uint64_t confirmed = 0;   // it has this node's entries up to this number
-  uint64_t to_confirm = 0;  // this node owes it a confirmation up to this number
+  Instant suspected = Instant::Never();  // the start of its current suspicion
+  uint64_t confirmed = 0;                // it has this node's entries up to this number
+  uint64_t to_confirm = 0;               // this node owes it a confirmation up to this number
 };
 
 // One row of the table with what this node concludes from it.

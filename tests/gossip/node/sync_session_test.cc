@@ -265,6 +265,26 @@ TEST_F(SyncSession, ASuspectThatOnlyTcpReachesRefutesOverTheStream) {
   EXPECT_EQ(prober->parts().Stats().udp_bytes_received, 0u);
 }
 
+TEST_F(SyncSession, AMemberThatOnlyTcpReachesConfirmsAnEndedProcess) {
+  const auto witness = AddTcpOnlyHost("witness");
+  const auto member = AddTcpOnlyHost("member");
+  NodeContext& context = witness->parts().context;
+  Protocol& protocol = context.protocol();
+  ASSERT_TRUE(RunUntil([&] { return protocol.own_alive() != nullptr; }));
+  ASSERT_TRUE(SyncAndKeep(*witness, *member, SyncReason::kRoutine));
+  ASSERT_TRUE(ComesToKnow(*member, 2));
+  const StatementRef alive = protocol.Find("member").value().owner;
+  const Source peer{"member", alive->alive->boot_id};
+  protocol.HandleEndedProcesses(SteadyNow(), peer, {.entries = {{BootId{{7}}, Duration()}}});
+  context.RunActions();
+  const auto is_confirmed = [&] { return !protocol.TakeEndedProcesses(SteadyNow(), peer); };
+  ASSERT_FALSE(is_confirmed());
+
+  witness->parts().dialer.Perform(SendStreamPing{alive, 1});
+  EXPECT_TRUE(RunUntil(is_confirmed));
+  EXPECT_EQ(witness->parts().Stats().udp_bytes_received, 0u);
+}
+
 tcp::endpoint BoundTo(NodeCore& host) { return ToTcp(host.parts().transport->bound().front()); }
 
 // The test's port stays open during the restart, so no probe is refused.

@@ -1,4 +1,5 @@
 // The list of ended processes, and its exchange with one member.
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -129,6 +130,49 @@ TEST_F(EndedProcessesTest, DroppedEntriesAreMissedOnlyIfThisNodeLearnedTheNextOn
   EXPECT_FALSE(is_missed(Job(1, 61)));
   EXPECT_TRUE(is_missed(Job(2, 90)));
   EXPECT_TRUE(is_missed(Job(3, 90)));
+}
+
+// Member "a" passes on a real list.
+class FullListTest : public EndedProcessesTest {
+ protected:
+  void EndJobs(int count) {
+    for (; count > 0; --count) theirs_.Put(d_.now, Job(++jobs_, 0));
+  }
+
+  // Returns whether the core reports that it may have missed an end since `since`.
+  bool MissesEnds(Instant since) {
+    d_.ended_processes.clear();
+    while (confirmed_ < theirs_.last_number()) {
+      const EndedProcesses message = theirs_.After(d_.now, confirmed_, 1'000);
+      confirmed_ = message.through;
+      Ask("a", message);
+    }
+    return std::ranges::any_of(d_.ended_processes, [&](const DeliverEndedProcesses& news) {
+      return news.missed_age && d_.now - *news.missed_age > since;
+    });
+  }
+
+  EndedList theirs_;
+  uint32_t jobs_ = 0;
+  uint64_t confirmed_ = 0;
+};
+
+TEST_F(FullListTest, AnEndThatABurstHasDisplacedIsMissed) {
+  const Instant subscribed = d_.now;
+  d_.RunFor(Duration::Seconds(60));
+  EndJobs(1);
+  d_.RunFor(Duration::Seconds(1));
+  EndJobs(kEndedProcessesMax);
+  EXPECT_TRUE(MissesEnds(subscribed));
+}
+
+TEST_F(FullListTest, ANodeThatKeepsUpMissesNothing) {
+  const Instant subscribed = d_.now;
+  for (int round = 0; round < 30; ++round) {
+    d_.RunFor(Duration::Seconds(2));
+    EndJobs(20);
+    ASSERT_FALSE(MissesEnds(subscribed)) << round;
+  }
 }
 
 TEST_F(EndedProcessesTest, ALimitedHostsEntryIsNeitherPassedOnNorHidesALaterOne) {

@@ -41,11 +41,12 @@ TEST(WirePacketTest, GoesThereAndBack) {
                      WantOwner{"gw-3"},
                      AppDatagram{std::string("\0 ok", 4)},
                      EndedProcesses{.confirmed = 3},
-                     EndedProcesses{{{BootId{{1}}, Duration::Millis(5), true}},
+                     EndedProcesses{{{BootId{{1}}, Duration::Millis(5), true, Duration::Millis(8)}},
                                     6,
                                     7,
                                     Duration(),
-                                    {{BootId{{2}}, kEndedAgeMax}}}};
+                                    {{BootId{{2}}, kEndedAgeMax}},
+                                    true}};
   packet.statements = {StatementOf(65), StatementOf(250)};
   const Hash256 wants[] = {HashOf(1), HashOf(2)};
   const std::string certificates[] = {std::string(464, 'c')};
@@ -64,21 +65,22 @@ TEST(WirePacketTest, GoesThereAndBack) {
 TEST(WirePacketTest, BoundsOfTheCoreHold) {
   const auto size = [](const Packet& packet) { return EncodePacket(packet).size(); };
   const std::string longest(kMemberNameBytesMax, 'n');
-  const std::vector<EndedProcess> ended(25, {{}, Duration::Max(), true});
-  const std::vector<Message> all = {Ping{~0ull},
-                                    Ack{~0ull, ~0ull},
-                                    Ack{~0ull, ~0ull, ~0ull},
-                                    AnswerReceipt{~0ull},
-                                    IndirectPing{~0ull, "a"},
-                                    IndirectPing{~0ull, longest},
-                                    Nack{~0ull},
-                                    WantOwner{"a"},
-                                    WantOwner{longest},
-                                    AppDatagram{},
-                                    AppDatagram{"a"},
-                                    AppDatagram{std::string(1'024, 'x')},
-                                    LeaseDatagram{std::string(1'000, 'x')},
-                                    EndedProcesses{ended, ~0ull, ~0ull, Duration::Max(), ended}};
+  const std::vector<EndedProcess> ended(25, {{}, Duration::Max(), true, Duration::Max()});
+  const std::vector<Message> all = {
+      Ping{~0ull},
+      Ack{~0ull, ~0ull},
+      Ack{~0ull, ~0ull, ~0ull},
+      AnswerReceipt{~0ull},
+      IndirectPing{~0ull, "a"},
+      IndirectPing{~0ull, longest},
+      Nack{~0ull},
+      WantOwner{"a"},
+      WantOwner{longest},
+      AppDatagram{},
+      AppDatagram{"a"},
+      AppDatagram{std::string(1'024, 'x')},
+      LeaseDatagram{std::string(1'000, 'x')},
+      EndedProcesses{ended, ~0ull, ~0ull, Duration::Max(), ended, true}};
   for (const Message& message : all) {
     Packet packet;
     packet.messages = {message};
@@ -349,7 +351,9 @@ TEST(StreamMessageTest, EachKindGoesThereAndBack) {
       WantCertificates{{HashOf(1), HashOf(2)}},
       CertificateBundle{{std::string(464, 'c')}},
       StreamPing{~0ull},
+      StreamPing{1, EndedProcesses{{{BootId{{1}}, Duration::Millis(5)}}, 6}},
       StreamAck{3, Ack{3, 4, 5, 6, true}},
+      StreamAck{3, Ack{3}, EndedProcesses{.confirmed = 6}},
       StreamBusy{2'000},
       WantStatement{"gw-1"},
       StreamStatements{{}},

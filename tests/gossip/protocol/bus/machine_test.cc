@@ -447,8 +447,9 @@ class GapRulesTest : public BusMachineTest {
     return lines;
   }
 
-  Lines HearOfEnd(uint8_t number, int age_s, bool is_presumed = false) {
-    machine_.gap_rules().OnEnded(now_, {BootId{{number}}, Duration::Seconds(age_s), is_presumed});
+  Lines HearOfEnd(uint8_t number, int age_s, bool is_presumed = false, int silent_s = 0) {
+    machine_.gap_rules().OnEnded(now_, {BootId{{number}}, Duration::Seconds(age_s), is_presumed,
+                                        Duration::Seconds(silent_s)});
     return TakeGaps();
   }
 
@@ -488,9 +489,16 @@ TEST_F(GapRulesTest, AProcessThatOutlivedItsVerdictIsAnotherGap) {
   machine_.Subscribe("t");
   AtSecond(10).SetMembers({{"n1", {{1}}, /*is_living=*/false}});
   AtSecond(60);
-  EXPECT_EQ(Lines{}, HearOfEnd(1, 49, true));
+  EXPECT_EQ(Lines{}, HearOfEnd(1, 49, true, /*silent_s=*/3));
   EXPECT_EQ(Lines{"/n1"}, HearOfEnd(1, 10, true));
   EXPECT_EQ(Lines{}, HearOfEnd(1, 9, true));
+}
+
+TEST_F(GapRulesTest, AProcessThatBrieflyOutlivedItsVerdictIsAnotherGap) {
+  machine_.Subscribe("t");
+  AtSecond(10).SetMembers({{"n1", {{1}}, /*is_living=*/false}});
+  AtSecond(13);
+  EXPECT_EQ(Lines{"/n1"}, HearOfEnd(1, 1, true));
 }
 
 // COMPAT(0.9.0): such a member does not report the publishers that it met.
@@ -509,10 +517,22 @@ TEST_F(GapRulesTest, ALateTimerIsAGapOnlyBesideALivingMemberThatReportsNoEnds) {
   EXPECT_EQ(Instant::Never(), machine_.gap_rules().ScheduleStep(now_, Instant::Never()));
 }
 
-TEST_F(GapRulesTest, ASuspendIsAGap) {
+TEST_F(GapRulesTest, ASuspendOfASecondIsAGap) {
   machine_.Subscribe("t");
-  machine_.gap_rules().OnSuspended(now_);
+  machine_.gap_rules().OnSuspended(now_, Duration::Millis(999));
+  EXPECT_EQ(Lines{}, TakeGaps());
+  machine_.gap_rules().OnSuspended(now_, Duration::Seconds(1));
   EXPECT_EQ(Lines{"/"}, TakeGaps());
+}
+
+TEST_F(GapRulesTest, ShortSuspendsDoNotHideAnEndAfterTheSubscription) {
+  AtSecond(10).Subscribe("before");
+  AtSecond(11);
+  for (int i = 0; i < 3; ++i) machine_.gap_rules().OnSuspended(now_, Duration::Millis(900));
+  AtSecond(12).Subscribe("after");
+  AtSecond(20);
+  EXPECT_EQ(Lines{}, HearOfEnd(1, 13));
+  EXPECT_EQ(Lines{"before/"}, HearOfEnd(2, 11));
 }
 
 }  // namespace
