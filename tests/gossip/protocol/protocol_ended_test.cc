@@ -163,6 +163,8 @@ TEST_F(FullListTest, AnEndThatABurstHasDisplacedIsMissed) {
   EndJobs(1);
   d_.RunFor(Duration::Seconds(1));
   EndJobs(kEndedProcessesMax);
+  // This node learns of the burst in time, but not of the first job.
+  for (uint32_t job = 2; job <= jobs_; ++job) Ask("b", {{Job(job, 0)}});
   EXPECT_TRUE(MissesEnds(subscribed));
 }
 
