@@ -12,6 +12,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import sys
 import threading
 import unittest
@@ -24,6 +25,7 @@ from local_cluster import (  # noqa: E402
     BUILT, Cluster, call_api, loopback_addresses, skip_without_root, temporary_directory)
 from lock_databases import MariadbServer, PostgresServer, Replicas  # noqa: E402
 from previous_programs import previous_programs  # noqa: E402
+from service_cluster import ServiceCluster  # noqa: E402
 from sotto_client import Client  # noqa: E402
 from waiting import Failure, wait_for  # noqa: E402
 
@@ -262,6 +264,22 @@ class HandlersTest(HandlerCase):
         (self.folder / "h.hold").unlink()
         self.await_run("h", "v4")
         self.assert_runs("h", ["v1", "v2", "v3", "v4"])
+
+
+class BackendsTest(unittest.TestCase):
+    def test_a_cut_off_node_keeps_the_backends_of_both_releases(self):
+        cluster = self.enterContext(ServiceCluster(self.enterContext(temporary_directory()), 3))
+        cluster.host(1).programs = previous_programs()
+        cluster.form()
+        for node, address in enumerate(cluster.addresses):
+            port = self.enterContext(socket.create_server((address, 0))).getsockname()[1]
+            cluster.run(node, "services", "add", "web", str(port), "--ttl", "1h")
+            cluster.run(node, "services", "pass", "web")
+        cluster.wait_for_addresses("web", [0, 1, 2])
+        cluster.kill(1)
+        cluster.kill(2)
+        wait_for("both are stale", lambda: [None, "stale", "stale"] == [
+            row["reason"] for row in cluster.data(0, "services", "--served")])
 
 
 class ReplicasTest(UnderTraffic):

@@ -275,6 +275,13 @@ StaleSet StaleProber::Probe(const std::vector<ServiceInstance>& selected, bool a
   }
   StaleSet stale;
   std::vector<BackendProbes::Target> targets;
+  // COMPAT(0.9.0): its instances never count as unchecked. Without them, the other lost instances
+  // of their service could fail to outnumber the passing ones, so those keep the old rule too.
+  std::set<std::string> with_old_rule;
+  for (const ServiceInstance& one : selected) {
+    if (one.service.check.kind == SharedCheck::Kind::kUnknown)
+      with_old_rule.insert(one.service.name);
+  }
   for (const ServiceInstance& one : selected) {
     const MemberInfo* owner = OwnerIn(*view_, one.member);
     const bool is_expected = owner != nullptr ? owner->state == MemberState::kAlive
@@ -292,7 +299,8 @@ StaleSet StaleProber::Probe(const std::vector<ServiceInstance>& selected, bool a
     } else if (result != Result::kFailing) {
       const std::tuple key(one.member, one.service.name, one.endpoint);
       (one.fallback ? stale.fallbacks : stale.accepting).insert(key);
-      if (result == Result::kUnchecked && !one.fallback) stale.unchecked.insert(key);
+      const bool must_outnumber = !one.fallback && !with_old_rule.contains(one.service.name);
+      if (result == Result::kUnchecked && must_outnumber) stale.unchecked.insert(key);
     }
   }
   probes_.SetTargets(targets, updated_);
