@@ -90,6 +90,19 @@ class LastRunTest(unittest.TestCase):
         self.cluster.run("a", "evict", "b", "--yes", "--keep-key")
         wait_for("the job runs", lambda: self.start("a").returncode == 0)
 
+    def test_a_run_that_ends_during_a_restart_is_recorded(self):
+        started, stopped = self.folder / "started", self.folder / "stopped"
+        job = self.cluster.spawn("job", self.cluster.cli(
+            "b", "lock", "job", "--every", "1h", "--hold-at-least", "100ms", "--", "sh", "-c",
+            f"touch {started}; until [ -e {stopped} ]; do sleep 0.05; done; rm {started}"))
+        wait_for("the job runs", started.exists)
+        self.cluster.stop_for_restart("b")
+        stopped.touch()
+        wait_for("the job ends", lambda: not started.exists())
+        self.cluster.start("b")
+        self.assertEqual((job.wait(60), self.cluster.log("job")), (0, ""))
+        self.expect(SKIPPED, "b")
+
     def test_a_limited_host_can_record_only_its_own_jobs(self):
         self.cluster.join("w", self.cluster.invite("a", "--group", "workers", "--valid", "1d",
                                                    "--allow", "lock:batch-*"))

@@ -21,22 +21,36 @@ namespace {
 // Jobs whose lock names change must not fill the member's state.
 constexpr size_t kRunRecordsMax = 100;
 constexpr Duration kRunRecordAgeMax = Duration::Seconds(int64_t{4} * 86'400);  // over half of 7d
-constexpr double kRunRecordWriteSeconds = 2;
-constexpr int kRunRecordRetryMs = 100;
+constexpr Duration kRunRecordRetryPause = Duration::Millis(100);
+constexpr Duration kRunRecordWriteTime = Duration::Seconds(5);
 
 using MemberDocuments = std::vector<api::MemberDocument>;
 
-// A timer often starts its job just after a boot, while the node still fetches the others' state.
-MemberDocuments ReadRunRecords(api::ApiClient& client, const std::string& key, Duration timeout) {
-  const Instant give_up = BootNow() + timeout;
-  for (Instant now = BootNow(); now < give_up; now = BootNow()) {
-    client.set_timeout_s(static_cast<double>((give_up - now).millis() + 1) / 1000);
-    auto answer = client.Call(api::kGetState, {.prefix = key, .all = true});
-    if (answer.ok()) return std::move(answer->data);
-    if (ErrorCode(answer.status()) != codes::kStateNotReady) break;
-    poll(nullptr, 0, kRunRecordRetryMs);
+// Repeats the call until `give_up` while `may_pass` accepts its error.
+template <typename R>
+absl::StatusOr<api::Response<typename R::Data>> CallUntil(Instant give_up, api::ApiClient& client,
+                                                          const R& route,
+                                                          const typename R::Request& request,
+                                                          bool (*may_pass)(const absl::Status&)) {
+  for (;;) {
+    client.set_timeout_s(static_cast<double>(std::max<int64_t>((give_up - BootNow()).millis(), 1)) /
+                         1000);
+    auto answer = client.Call(route, request);
+    if (answer.ok() || !may_pass(answer.status()) || BootNow() + kRunRecordRetryPause >= give_up) {
+      return answer;
+    }
+    poll(nullptr, 0, static_cast<int>(kRunRecordRetryPause.millis()));
   }
-  return {};
+}
+
+// A timer often starts its job just after a boot, while the node still fetches the others' state.
+bool IsStateStarting(const absl::Status& status) {
+  return ErrorCode(status) == codes::kStateNotReady;
+}
+
+bool IsDaemonRestarting(const absl::Status& status) {
+  const std::string code = ErrorCode(status);
+  return code == codes::kDaemonUnreachable || code == codes::kDaemonGone;
 }
 
 // The keys to delete from this member's records before it sets `new_key`.
@@ -67,7 +81,10 @@ api::Strings SurplusRunKeys(const MemberDocuments& documents, const std::string&
 
 bool HasAlreadyRun(api::ApiClient client, const ScheduledRun& run, Duration timeout) {
   const std::string wanted = absl::StrCat(std::string(kLastRunKeyPrefix), run.lock);
-  for (const api::MemberDocument& document : ReadRunRecords(client, wanted, timeout)) {
+  const auto records = CallUntil(BootNow() + timeout, client, api::kGetState,
+                                 {.prefix = wanted, .all = true}, IsStateStarting);
+  if (!records.ok()) return false;
+  for (const api::MemberDocument& document : records->data) {
     for (const auto& [key, value] : document.values) {
       const std::optional<int64_t> began_unix_ms = key == wanted ? ParseUtc(value) : std::nullopt;
       // A record can be in the future, because this host's clock may be the slow one.
@@ -82,13 +99,13 @@ bool HasAlreadyRun(api::ApiClient client, const ScheduledRun& run, Duration time
 absl::Status RecordRun(api::ApiClient client, const ScheduledRun& run) {
   const std::string prefix(kLastRunKeyPrefix);
   const std::string key = prefix + run.lock;
-  client.set_timeout_s(kRunRecordWriteSeconds);
+  const Instant give_up = BootNow() + kRunRecordWriteTime;
   api::StateUpdateRequest update{.set = {{key, FormatUtc(run.began_unix_ms)}}};
   // A starting node accepts writes before it answers reads. The next run then cleans up.
-  if (const auto records = client.Call(api::kGetState, {.prefix = prefix}); records.ok()) {
-    update.unset = SurplusRunKeys(records->data, key, run.began_unix_ms);
-  }
-  return client.Call(api::kPostState, update).status();
+  const auto records =
+      CallUntil(give_up, client, api::kGetState, {.prefix = prefix}, IsDaemonRestarting);
+  if (records.ok()) update.unset = SurplusRunKeys(records->data, key, run.began_unix_ms);
+  return CallUntil(give_up, client, api::kPostState, update, IsDaemonRestarting).status();
 }
 
 }  // namespace sotto::cli

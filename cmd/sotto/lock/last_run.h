@@ -24,6 +24,7 @@ struct ScheduledRun {
 // the records cannot be read within `timeout`.
 bool HasAlreadyRun(api::ApiClient client, const ScheduledRun& run, Duration timeout);
 
+// It waits a few seconds for a restarting sottod.
 // Also deletes this member's records that are too old to matter, or too many.
 absl::Status RecordRun(api::ApiClient client, const ScheduledRun& run);
 
