@@ -105,7 +105,8 @@ void DatagramPath::ReceivePacket(const Endpoint& from, const StatementRef& sende
   Packet packet;
   packet.messages = std::move(wire.messages);
   if (wire.clock != 0) clocks_.Learn(ReadClocks(), sender->subject, packet, wire.clock);
-  if (const Endpoint* address = AddressOf(*sender)) {
+  // A sender that knows only this node's former process could not open a challenge.
+  if (const Endpoint* address = AddressOf(*sender); address != nullptr && !to_former) {
     const std::optional<Ping> challenge =
         context_.reached().NoteReceived(SteadyNow(), sender->subject, *address, from, packet);
     if (challenge) Send(*sender, EncodePacket({{*challenge}, {}}), false);

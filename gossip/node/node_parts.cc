@@ -127,6 +127,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       datagrams(context, *transport, cipher, signer, keys, rtt, dialer),
       messaging(context, dialer, bus, options) {
   trust.SetRulesListener([this] { bus.driver().OnRulesChanged(); });
+  context.reached().SetListener([this] { views.MarkOutdated(); });
 }
 
 void NodeParts::Stop() {

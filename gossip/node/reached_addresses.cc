@@ -19,18 +19,16 @@ std::optional<Ping> ReachedAddresses::NoteReceived(Instant now, const std::strin
   if (from.ip != address.ip || AddressOf(member) == Endpoint{from.ip, 0}) return std::nullopt;
   const auto open = challenges_.find(member);
   const bool is_open = open != challenges_.end();
-  bool has_ack = false;
   for (const auto& message : packet.messages) {
     const auto* ack = std::get_if<Ack>(&message);
     if (ack == nullptr) continue;
-    has_ack = true;
     if (is_open && open->second.nonce == ack->nonce && open->second.to.ip == from.ip) {
       challenges_.erase(open);
       NoteReached(member, from);
       return std::nullopt;
     }
   }
-  if (!has_ack || (is_open && now < open->second.sent + kChallengePause)) return std::nullopt;
+  if (is_open && now < open->second.sent + kChallengePause) return std::nullopt;
   const absl::StatusOr<uint64_t> nonce = RandomSeed64();
   if (!nonce.ok()) return std::nullopt;
   challenges_[member] = {*nonce, address, now};
@@ -38,7 +36,8 @@ std::optional<Ping> ReachedAddresses::NoteReceived(Instant now, const std::strin
 }
 
 void ReachedAddresses::NoteReached(const std::string& member, const Endpoint& address) {
-  addresses_[member] = {address.ip, 0};
+  const Endpoint ip{address.ip, 0};
+  if (std::exchange(addresses_[member], ip) != ip) on_reached_();
 }
 
 void ReachedAddresses::Expire(Instant now,

@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
@@ -24,9 +25,11 @@ namespace sotto {
 class ReachedAddresses {
  public:
   // `address` is where this node sends the member's datagrams. Returns a challenge that the caller
-  // must send there, if `packet` has an ack from that address and the member is not reached there.
+  // must send there, if `packet` is from that address and the member is not reached there.
   std::optional<Ping> NoteReceived(Instant now, const std::string& member, const Endpoint& address,
                                    const Endpoint& from, const Packet& packet);
+  // `on_reached` runs whenever a member is reached at a new address.
+  void SetListener(std::function<void()> on_reached) { on_reached_ = std::move(on_reached); }
   void NoteReached(const std::string& member, const Endpoint& address);
   // Drops unanswered challenges, and the members that are no longer known.
   void Expire(Instant now, const std::function<bool(const std::string&)>& is_known);
@@ -43,6 +46,7 @@ class ReachedAddresses {
 
   std::map<std::string, Challenge> challenges_;
   std::map<std::string, Endpoint> addresses_;
+  std::function<void()> on_reached_ = [] {};
 };
 
 }  // namespace sotto

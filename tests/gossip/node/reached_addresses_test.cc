@@ -43,9 +43,10 @@ TEST_F(ReachedAddressesTest, AChallengeToOneAddressProvesNoOther) {
   EXPECT_FALSE(reached_.AddressOf("a"));
 }
 
-TEST_F(ReachedAddressesTest, OnlyAnAckFromTheAdvertisedAddressCausesAChallenge) {
+TEST_F(ReachedAddressesTest, AnyPacketFromTheAdvertisedAddressCausesAChallenge) {
   EXPECT_FALSE(reached_.NoteReceived(now_, "a", own_, other_, {{Ack{.nonce = 7}}, {}}));
-  EXPECT_FALSE(reached_.NoteReceived(now_, "a", own_, own_, {{Ping{7}}, {}}));
+  EXPECT_TRUE(reached_.NoteReceived(now_, "a", own_, own_, {{Ping{7}}, {}}));
+  EXPECT_FALSE(reached_.AddressOf("a"));
 }
 
 TEST_F(ReachedAddressesTest, ALostChallengeIsReplacedAfterAPause) {
