@@ -292,8 +292,7 @@ void AddLock(Verb& root) {
       .Word("NAME", &flags->run.candidate.name, false, "The name of the lock")
       .Words("COMMAND", &flags->stray_words, 0, 0, "The command and its arguments, after --")
       .Seconds("--every", &flags->period_s,
-               "The period of a cron job: one host runs it, and other starts within half a "
-               "period exit 0")
+               "The period of a cron job: one host runs it, and the others exit 0")
       .Seconds("--ttl", &flags->run.candidate.ttl_s,
                "Takeover time after a failure, 2s to 60s (default: 10s)")
       .Seconds("--grace", &flags->grace_s,
