@@ -158,7 +158,7 @@ class PageTest(unittest.TestCase):
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                               text=True) as holder:
             token = int(holder.stdout.readline())
-            self.page.expect("#locks tr", f"vip gw-2 held {token} ", "s of 10 s")
+            self.page.expect("#locks tr", "vip gw-2 held ", f" s {token} ", "s of 10 s")
         self.assertEqual(holder.returncode, 0)
         self.page.expect("#locks", "No lock is held")
 
