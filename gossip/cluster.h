@@ -115,8 +115,8 @@ class Cluster {
   virtual absl::Status Answer(const QueryId& query, std::string_view payload) = 0;
   // Queues up to 1 MiB for one member. Messages arrive over TLS, in order and at most once. If the
   // call fails, `done` does not run. Otherwise it runs once, unless it is null or this member stops
-  // first. It gets OK when the receiver's callbacks have returned. `timeout` is capped at 30 s, and
-  // a leave caps it at half of its own timeout. After that, the leave refuses with NODE_NOT_READY.
+  // first. It gets OK when the receiver's callbacks have returned. `timeout` is capped at 30 s.
+  // Leave waits half of its timeout for queued messages. New calls then fail with NODE_NOT_READY.
   //   Not delivered: MEMBER_UNKNOWN, MEMBER_IS_SELF, MEMBER_UNREACHABLE, MEMBER_BUSY,
   //     MESSAGE_TOO_LARGE, MESSAGE_REFUSED, MESSAGES_EXHAUSTED (the queue holds 256 messages or
   //     16 MiB per member, and 4,096 messages or 64 MiB in total).

@@ -18,7 +18,7 @@ namespace sotto {
 
 class SendThrottle {
  public:
-  // The datagrams that a member gets without a limit after one of its own. Each further datagram
+  // After a datagram from a member, this many datagrams to it skip the limit. Each further datagram
   // from it adds one, so that a burst of requests gets all its replies.
   static constexpr int kCredit = 32;
   static constexpr int kCreditMax = 512;

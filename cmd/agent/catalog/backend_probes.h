@@ -1,6 +1,6 @@
 // Tests the backends of lost members. It connects to each, and repeats its owner's check if it can.
 //
-// Ownership: HTTP checks run on up to 32 threads of its own. The destructor interrupts them.
+// Ownership: it starts up to 32 threads for HTTP checks. The destructor interrupts them.
 // Threads: one at a time. No call waits for a check.
 // Errors: none. A check that gets no thread counts as not repeated.
 #ifndef SOTTO_CMD_AGENT_CATALOG_BACKEND_PROBES_H_

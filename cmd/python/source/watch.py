@@ -1,4 +1,4 @@
-"""Lets sottod notice that a publisher has ended without a goodbye."""
+"""Lets sottod notice that a publisher has exited without closing."""
 
 import contextlib
 import json

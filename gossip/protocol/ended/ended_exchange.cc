@@ -97,7 +97,7 @@ bool EndedExchange::OnMessage(const MemberEntry& from, const Message& message) {
 }
 
 // Each hop makes an entry look younger by its delay. A copy therefore never changes the time of a
-// known entry, or entries could stay young and circulate for ever.
+// known entry, or entries could stay young and circulate forever.
 bool EndedExchange::Learn(const EndedProcess& process, bool is_trusted) {
   if (process.boot_id == host_.self().identity.boot_id) return false;
   const EndedList::Entry* known = list_.Find(process.boot_id);
