@@ -73,6 +73,8 @@ inline constexpr uint64_t kCapabilityDatabaseLocks = 128;
 inline constexpr uint64_t kCapabilityEndedProcesses = 256;
 // As a voter, the member reports its clock, which gives fencing tokens a lower bound.
 inline constexpr uint64_t kCapabilityClockTokens = 512;
+// The member acknowledges a user event that its sender delivers directly.
+inline constexpr uint64_t kCapabilityDirectEvents = 1'024;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {
