@@ -25,6 +25,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 from urllib.parse import quote, urlencode
 
@@ -187,11 +188,12 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
             while not self.is_accepted:
                 self.receive()
 
-    def read_json(self) -> Any:
+    def read_json(self, keep_open: bool = False) -> Any:
         with self:
             while not self.is_complete:
                 self.receive()
-            self.close()
+            if not keep_open:
+                self.close()
             return json.loads(self.body[:self._size])
 
     def read_events(self) -> Iterator[tuple[str, int, Any]]:
@@ -212,11 +214,12 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
         return event.get("event", ""), int(event.get("id", 0)), data
 
 
-def _retry(attempt: Callable[[], None], codes: tuple[str, ...], seconds: float) -> None:
+def _retry(attempt: Callable[[], object], codes: tuple[str, ...], seconds: float) -> None:
     deadline, pause, pid = time.monotonic() + seconds, 0.0, os.getpid()
     while True:
         try:
-            return attempt()
+            attempt()
+            return
         except SottoError as error:
             if error.code not in codes or error._is_lasting or time.monotonic() >= deadline:
                 raise
@@ -300,6 +303,21 @@ def _batches(payloads: Iterable[str | bytes]) -> Iterator[bytes]:
         yield bytes(batch)
 
 
+def _batches_by_topic(messages: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, bytes]]:
+    for topic, run in itertools.groupby(messages, lambda message: message[0]):
+        yield from ((topic, batch) for batch in _batches(data for _, data in run))
+
+
+def _mixed_batch(messages: Iterable[tuple[str, bytes]]) -> tuple[bytes, int]:
+    """Returns a batch of the first messages, in which each names its topic, and their number."""
+    batch, count = bytearray(), 0
+    for count, (topic, data) in enumerate(messages, 1):
+        batch += b"%b %d\n%b\n" % (topic.encode(), len(data), data)
+        if len(batch) >= _BATCH_BYTES:
+            break
+    return bytes(batch), count
+
+
 _WATCH_CHECK_S = 1.0  # an idle or refused publisher asks to be watched again after this long
 _WATCH_ANSWER_S = 0.1  # a hung sottod must not delay publish(); it still gets the request
 _WATCHES: weakref.WeakSet["_Watch"] = weakref.WeakSet()
@@ -320,6 +338,10 @@ class _Watch:
         self.is_at_limit = False  # sottod runs, and has no room for another watch
         with _FORK_LOCK:
             _WATCHES.add(self)
+
+    def is_open(self) -> bool:
+        """Whether sottod has accepted the watch."""
+        return bool(self._id)
 
     def is_due(self) -> bool:
         """Whether the connection is closed, and sottod has not refused it lately."""
@@ -530,10 +552,11 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 if not (messages := self._take()):
                     self._finished = math.inf  # it is closed, so no flush may wait any more
                     return
-            for topic, batch in self._split(messages):
+            for request in self._requests(messages):
                 try:
-                    if os.getpid() == pid:
-                        _retry(lambda: self._post(topic, batch), _RESTARTING, self._patience)
+                    if os.getpid() != pid:
+                        return
+                    _retry(request, _RESTARTING, self._patience)
                 except SottoError as error:
                     if os.getpid() != pid:
                         return
@@ -553,18 +576,47 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
             if os.getpid() == pid:
                 self._keep_watches_open()
 
-    def _post(self, topic: str, batch: bytes) -> None:
+    def _requests(self, messages: list[Any]) -> Iterator[Callable[[], object]]:
+        """Each request must succeed or be given up before the next one is taken."""
+        if tuple not in map(type, messages):
+            yield from (partial(self._post, self._topic, batch) for batch in _batches(messages))
+            return
+        unsent: list[Any] = [each if type(each) is tuple else (self._topic, each)
+                             for each in messages]
+        refused: list[tuple[str, bytes]] = []
+        if any(topic != unsent[0][0] for topic, _ in unsent):
+            while unsent and self._takes_mixed_batches():
+                yield partial(self._post_mixed, unsent, refused)
+        yield from (partial(self._post, *each) for each in _batches_by_topic(refused or unsent))
+
+    def _takes_mixed_batches(self) -> bool:
+        # COMPAT(0.9.0): its sottod neither takes such a batch nor watches a publisher.
+        with self._changed:
+            self._keep_watches_open()
+            return any(watch.is_open() for watch in self._watches.values())
+
+    def _post_mixed(self, unsent: list[tuple[str, bytes]],
+                    refused: list[tuple[str, bytes]]) -> None:
+        """Removes the messages that are published or lost from the start of `unsent`.
+
+        A refusal moves all to `refused`. A request for each topic then finds the ones at fault.
+        """
+        batch, count = _mixed_batch(unsent)
+        try:
+            del unsent[:self._post(unsent[0][0], batch, is_mixed=True)]
+        except SottoError as error:
+            if error.code in _RESTARTING:
+                raise
+            if not error._status:
+                del unsent[:count]  # sottod may have published them
+                raise
+            refused += unsent
+            unsent.clear()
+
+    def _post(self, topic: str, batch: bytes, is_mixed: bool = False) -> int:
         with self._changed:
             self._keep_watches_open()  # sottod may have restarted
-        self._client._post_batch(topic, batch)
-
-    def _split(self, messages: list[Any]) -> Iterator[tuple[str, bytes]]:
-        for kind, run in itertools.groupby(messages, type):
-            if kind is tuple:
-                for topic, pairs in itertools.groupby(run, lambda pair: cast(str, pair[0])):
-                    yield from ((topic, batch) for batch in _batches(data for _, data in pairs))
-            else:
-                yield from ((self._topic, batch) for batch in _batches(run))
+        return self._client._post_batch(topic, batch, is_mixed=is_mixed)
 
 
 def _after_fork() -> None:
@@ -895,15 +947,21 @@ class Client:
             raise SottoError("DAEMON_TOO_OLD", "this sottod cannot leave without a gap",
                              "it is an older release", "upgrade sottod") from error
 
-    def _post_batch(self, topic: str, batch: bytes) -> None:
+    def _post_batch(self, topic: str, batch: bytes, *, is_mixed: bool = False) -> int:
+        """For a batch that names topics, it returns how many messages sottod has published."""
         target, timeout = f"/v1/topics/{_quote_topic(topic)}?batch=1", max(self._timeout, SILENCE_S)
         try:
             connection = self._idle.pop()
         except IndexError:
             connection = _Connection(self._path, timeout)
         _retry(lambda: connection.request("POST", target, batch), ("API_BUSY",), timeout)
+        count = 0
+        if is_mixed:
+            with connection:
+                count = int(connection.read_json(keep_open=True)["data"]["published"])
         if connection.is_complete and connection.head.find(b"connection: close") < 0:
             self._idle.append(connection)
+        return count
 
     def subscribe(self, topic: str, patience: float = 30.0, prefix: bool = False) -> Subscription:
         """Yields each sender's messages in order and once, or a gap in place of missed ones."""

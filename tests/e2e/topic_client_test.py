@@ -233,6 +233,36 @@ class ScriptedDaemon(unittest.TestCase):
         self.answer(b"d", response(200))
         self.assertRaisesRegex(SottoError, "API_FORBIDDEN", publisher.close)
 
+    def test_a_mixed_batch_continues_after_its_published_part(self):
+        def post(expected, reply):
+            while True:
+                connection = self.enterContext(self.listener.accept()[0])
+                head, body = connection.recv(4096).split(b"\r\n\r\n")
+                if not head.startswith(b"POST /v1/publishers"):
+                    break
+                connection.sendall(b'HTTP/1.1 200 OK\r\n\r\ndata: {"data":{"id":"1"}}\n\n')
+            self.assertEqual(body, expected)
+            connection.sendall(reply())
+            connection.close()
+
+        def accept(count):
+            body = b'{"data":{"published":%d}}' % count
+            return (b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%b"
+                    % (len(body), body))
+
+        def queue_and_accept():
+            for name in "abc":
+                publisher.publish(name, topic=name)
+            return accept(1)
+
+        publisher = Client(self.path, timeout=0.1).publisher()
+        publisher.publish("first", topic="a")
+        post(b"5\nfirst\n", queue_and_accept)
+        post(b"a 1\na\nb 1\nb\nc 1\nc\n", lambda: response(503, "API_BUSY"))
+        post(b"a 1\na\nb 1\nb\nc 1\nc\n", lambda: accept(1))
+        post(b"b 1\nb\nc 1\nc\n", lambda: b"")
+        self.assertRaisesRegex(SottoError, "DAEMON_GONE", publisher.close)
+
     def test_finish_says_that_an_older_sottod_cannot_do_it(self):
         def refuse():
             with self.listener.accept()[0] as connection:

@@ -1,5 +1,6 @@
 """The limits of topic messages, and the format in which they are published."""
 
+import itertools
 import re
 from collections.abc import Iterable, Iterator
 
@@ -37,3 +38,18 @@ def _batches(payloads: Iterable[str | bytes]) -> Iterator[bytes]:
             batch.clear()
     if batch:
         yield bytes(batch)
+
+
+def _batches_by_topic(messages: Iterable[tuple[str, bytes]]) -> Iterator[tuple[str, bytes]]:
+    for topic, run in itertools.groupby(messages, lambda message: message[0]):
+        yield from ((topic, batch) for batch in _batches(data for _, data in run))
+
+
+def _mixed_batch(messages: Iterable[tuple[str, bytes]]) -> tuple[bytes, int]:
+    """Returns a batch of the first messages, in which each names its topic, and their number."""
+    batch, count = bytearray(), 0
+    for count, (topic, data) in enumerate(messages, 1):
+        batch += b"%b %d\n%b\n" % (topic.encode(), len(data), data)
+        if len(batch) >= _BATCH_BYTES:
+            break
+    return bytes(batch), count

@@ -107,15 +107,21 @@ class Client:
             raise SottoError("DAEMON_TOO_OLD", "this sottod cannot leave without a gap",
                              "it is an older release", "upgrade sottod") from error
 
-    def _post_batch(self, topic: str, batch: bytes) -> None:
+    def _post_batch(self, topic: str, batch: bytes, *, is_mixed: bool = False) -> int:
+        """For a batch that names topics, it returns how many messages sottod has published."""
         target, timeout = f"/v1/topics/{_quote_topic(topic)}?batch=1", max(self._timeout, SILENCE_S)
         try:
             connection = self._idle.pop()
         except IndexError:
             connection = _Connection(self._path, timeout)
         _retry(lambda: connection.request("POST", target, batch), ("API_BUSY",), timeout)
+        count = 0
+        if is_mixed:
+            with connection:
+                count = int(connection.read_json(keep_open=True)["data"]["published"])
         if connection.is_complete and connection.head.find(b"connection: close") < 0:
             self._idle.append(connection)
+        return count
 
     def subscribe(self, topic: str, patience: float = 30.0, prefix: bool = False) -> Subscription:
         """Yields each sender's messages in order and once, or a gap in place of missed ones."""

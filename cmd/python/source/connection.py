@@ -92,11 +92,12 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
             while not self.is_accepted:
                 self.receive()
 
-    def read_json(self) -> Any:
+    def read_json(self, keep_open: bool = False) -> Any:
         with self:
             while not self.is_complete:
                 self.receive()
-            self.close()
+            if not keep_open:
+                self.close()
             return json.loads(self.body[:self._size])
 
     def read_events(self) -> Iterator[tuple[str, int, Any]]:
@@ -117,11 +118,12 @@ class _Connection(contextlib.AbstractContextManager["_Connection"]):
         return event.get("event", ""), int(event.get("id", 0)), data
 
 
-def _retry(attempt: Callable[[], None], codes: tuple[str, ...], seconds: float) -> None:
+def _retry(attempt: Callable[[], object], codes: tuple[str, ...], seconds: float) -> None:
     deadline, pause, pid = time.monotonic() + seconds, 0.0, os.getpid()
     while True:
         try:
-            return attempt()
+            attempt()
+            return
         except SottoError as error:
             if error.code not in codes or error._is_lasting or time.monotonic() >= deadline:
                 raise

@@ -2,16 +2,17 @@
 
 import atexit
 import contextlib
-import itertools
 import math
 import os
 import sys
 import threading
 import time
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, cast
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
-from .batches import _MESSAGE_BYTES_MAX, _batches, _check_size, _checked_topic
+from .batches import (_MESSAGE_BYTES_MAX, _batches, _batches_by_topic, _check_size, _checked_topic,
+                      _mixed_batch)
 from .connection import _retry
 from .results import SottoError
 from .watch import _FORK_LOCK, _WATCHES, _WATCH_CHECK_S, _Watch
@@ -164,10 +165,11 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 if not (messages := self._take()):
                     self._finished = math.inf  # it is closed, so no flush may wait any more
                     return
-            for topic, batch in self._split(messages):
+            for request in self._requests(messages):
                 try:
-                    if os.getpid() == pid:
-                        _retry(lambda: self._post(topic, batch), _RESTARTING, self._patience)
+                    if os.getpid() != pid:
+                        return
+                    _retry(request, _RESTARTING, self._patience)
                 except SottoError as error:
                     if os.getpid() != pid:
                         return
@@ -187,18 +189,47 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
             if os.getpid() == pid:
                 self._keep_watches_open()
 
-    def _post(self, topic: str, batch: bytes) -> None:
+    def _requests(self, messages: list[Any]) -> Iterator[Callable[[], object]]:
+        """Each request must succeed or be given up before the next one is taken."""
+        if tuple not in map(type, messages):
+            yield from (partial(self._post, self._topic, batch) for batch in _batches(messages))
+            return
+        unsent: list[Any] = [each if type(each) is tuple else (self._topic, each)
+                             for each in messages]
+        refused: list[tuple[str, bytes]] = []
+        if any(topic != unsent[0][0] for topic, _ in unsent):
+            while unsent and self._takes_mixed_batches():
+                yield partial(self._post_mixed, unsent, refused)
+        yield from (partial(self._post, *each) for each in _batches_by_topic(refused or unsent))
+
+    def _takes_mixed_batches(self) -> bool:
+        # COMPAT(0.9.0): its sottod neither takes such a batch nor watches a publisher.
+        with self._changed:
+            self._keep_watches_open()
+            return any(watch.is_open() for watch in self._watches.values())
+
+    def _post_mixed(self, unsent: list[tuple[str, bytes]],
+                    refused: list[tuple[str, bytes]]) -> None:
+        """Removes the messages that are published or lost from the start of `unsent`.
+
+        A refusal moves all to `refused`. A request for each topic then finds the ones at fault.
+        """
+        batch, count = _mixed_batch(unsent)
+        try:
+            del unsent[:self._post(unsent[0][0], batch, is_mixed=True)]
+        except SottoError as error:
+            if error.code in _RESTARTING:
+                raise
+            if not error._status:
+                del unsent[:count]  # sottod may have published them
+                raise
+            refused += unsent
+            unsent.clear()
+
+    def _post(self, topic: str, batch: bytes, is_mixed: bool = False) -> int:
         with self._changed:
             self._keep_watches_open()  # sottod may have restarted
-        self._client._post_batch(topic, batch)
-
-    def _split(self, messages: list[Any]) -> Iterator[tuple[str, bytes]]:
-        for kind, run in itertools.groupby(messages, type):
-            if kind is tuple:
-                for topic, pairs in itertools.groupby(run, lambda pair: cast(str, pair[0])):
-                    yield from ((topic, batch) for batch in _batches(data for _, data in pairs))
-            else:
-                yield from ((self._topic, batch) for batch in _batches(run))
+        return self._client._post_batch(topic, batch, is_mixed=is_mixed)
 
 
 def _after_fork() -> None:

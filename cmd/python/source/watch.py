@@ -32,6 +32,10 @@ class _Watch:
         with _FORK_LOCK:
             _WATCHES.add(self)
 
+    def is_open(self) -> bool:
+        """Whether sottod has accepted the watch."""
+        return bool(self._id)
+
     def is_due(self) -> bool:
         """Whether the connection is closed, and sottod has not refused it lately."""
         return self._connection.socket is None and time.monotonic() >= self._due
