@@ -390,8 +390,8 @@ class Node {
   // Every `done` runs before it returns, unless it is called from a callback or cannot wait. With
   // `post_callback`, do not call it on the thread that runs the callbacks while a `done` is due.
   // DEADLINE_EXCEEDED MESSAGE_TIMEOUT: the node has left, but a `done` has not finished in time, or
-  // the node has published and has not learned who subscribes. In the second case subscribers may
-  // have got neither the messages nor a gap, and later calls return the error again.
+  // the node has published before it learned who subscribes or while it was cut off. Subscribers
+  // may then have got neither the messages nor a gap, and later calls return the error again.
   absl::Status Leave(std::chrono::milliseconds timeout);
   // For Agent: while it is set, topics and SendEvent fail with EVICTED.
   void SetEvicted(bool is_evicted);

@@ -52,7 +52,8 @@ constexpr CodeInfo kMessagesPages[] = {
     {"MESSAGE_TIMEOUT", "The receiver did not acknowledge the message in time.",
      "The network or the receiving application is slow. The message may still have been "
      "delivered. Flush and Leave also report this if the node has published and has not reached "
-     "all members since it started.",
+     "all members since it started. Leave reports it if the node published while it was cut off "
+     "from all members, and still is.",
      "Check whether the receiver got the message before you send it again."},
     {"MESSAGE_TOO_LARGE", "The message is larger than 1 MiB.",
      "Direct messages and topic messages are limited to 1 MiB. A published batch is limited to "

@@ -41,6 +41,8 @@ class BusHost {
 
   virtual Instant Now() = 0;
   virtual const Protocol& Membership() = 0;
+  // Protocol::EarliestVerdict, on the clock of Now().
+  virtual Instant EarliestVerdict() { return Membership().EarliestVerdict(); }
   virtual BootId OwnBootId() = 0;
   // Calls BusDriver::Step() at `time` or earlier, but not from within this call.
   virtual void WakeAt(Instant time) = 0;
@@ -181,6 +183,8 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   void ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
                      std::function<void()> then);
   void AwaitSends(Instant end, std::function<void()> then);
+  // Whether this node has published after all members may have declared it dead.
+  bool HasPublishedWhileCutOff();
   // The result of the leave's flush.
   absl::Status CheckLeaveFlush();
   void SendEndMarks(Instant end, const std::function<void()>& then);

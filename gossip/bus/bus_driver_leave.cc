@@ -2,6 +2,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "gossip/bus/bus_driver.h"
 
 namespace sotto {
@@ -46,8 +48,16 @@ void BusDriver::BeginLeave(std::chrono::milliseconds timeout,
     SendEndMarks(end, [this, done] { done(is_stopped_ ? NodeStopped() : leave_flush_); });
   };
   const Instant flush_end = Deadline(timeout);
-  ContinueLeave(FlushCondition(), bus::kDrainWait, flush_end,
+  const auto is_done = [this, is_flushed = FlushCondition()] {
+    return is_flushed() && !HasPublishedWhileCutOff();
+  };
+  ContinueLeave(is_done, bus::kDrainWait, flush_end,
                 [this, flush_end, send_marks] { AwaitSends(flush_end, send_marks); });
+}
+
+// The gap of a verdict does not cover later messages. A member must see this process again.
+bool BusDriver::HasPublishedWhileCutOff() {
+  return machine_.HasPublishedSince(host_.EarliestVerdict());
 }
 
 // A subscriber that knows this process gets a gap for what it misses, so a slow one is no error.
@@ -56,7 +66,12 @@ absl::Status BusDriver::CheckLeaveFlush() {
   // Until the node has started, the machine searches even if there is nobody to find.
   const bool is_starting = !host_.Membership().own_alive();
   if (is_starting && !host_.ExpectsMembers() && !HasUnmetMembers()) return absl::OkStatus();
-  return CheckSubscribersKnown();
+  SOTTO_RETURN_IF_ERROR(CheckSubscribersKnown());
+  if (!HasPublishedWhileCutOff()) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
+                    "the last published messages may not have arrived: no member has answered "
+                    "this node since before it published them; if other members are running, "
+                    "check TCP and UDP on the gossip port");
 }
 
 void BusDriver::AwaitSends(Instant end, std::function<void()> then) {

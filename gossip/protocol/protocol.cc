@@ -372,6 +372,21 @@ Standing Protocol::standing() const {
   return result;
 }
 
+Instant Protocol::EarliestVerdict() const {
+  const Membership& members = router_->members;
+  std::optional<Instant> answered;
+  for (const auto& member : members.rows()) {
+    if (member.get() == &members.own() || !member->listed) continue;
+    if (member->state == MemberState::kLeft) continue;
+    answered = std::max(answered.value_or(member->answered), member->answered);
+  }
+  if (!answered) return Instant::Never();
+  const ProtocolOptions& options = router_->ctx.options;
+  // Members need half the minimum suspicion time for a host that does not respond.
+  const Duration suspicion = options.probe_interval * options.suspicion_alpha / 2;
+  return *answered + std::max(suspicion, options.outage_tolerance);
+}
+
 ViewAgreement Protocol::view_agreement() const { return router_->sync.Agreement(); }
 
 const ProtocolCounters& Protocol::counters() const { return router_->ctx.counters; }

@@ -258,6 +258,9 @@ class Protocol {
   // Why this member, or this node itself, was suspected: its last cases, the newest last.
   std::vector<SuspicionCase> CasesOf(std::string_view name) const;
   Standing standing() const;
+  // When all other members can have declared this node dead, if none answers it again. Never if
+  // there is no other member, or all have left.
+  Instant EarliestVerdict() const;
   ViewAgreement view_agreement() const;
   const ProtocolCounters& counters() const;
   Incarnation incarnation() const;

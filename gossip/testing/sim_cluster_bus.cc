@@ -75,6 +75,10 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
 
   Instant Now() override { return world_.now(); }
   const Protocol& Membership() override { return world_.core(node_); }
+  Instant EarliestVerdict() override {
+    const Instant local = Membership().EarliestVerdict();
+    return local == Instant::Never() ? local : Now() + (local - world_.LocalNow(node_));
+  }
   BootId OwnBootId() override { return boot_id_; }
   bool MayBlock() override { return false; }
   bool ExpectsMembers() override {

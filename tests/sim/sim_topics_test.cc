@@ -634,6 +634,43 @@ TEST_F(SimLeaveTest, ASlowSubscriberDoesNotFailIt) {
   EXPECT_EQ("", Leave());
 }
 
+TEST_F(SimLeaveTest, APublisherThatWasDeclaredDeadFails) {
+  const auto subscription = Subscribe(1);
+  cluster_.RunFor(20s);
+  cluster_.Partition({{0}, {1, 2}});
+  ASSERT_TRUE(cluster_.RunUntil([&] { return !IsLiving(*cluster_.StateAt(1, "n0")); }, 1min));
+  ASSERT_TRUE(Publish(0, "x").ok());
+  EXPECT_EQ("MESSAGE_TIMEOUT", Leave());
+}
+
+TEST_F(SimLeaveTest, AMessageThatTheVerdictCoversDoesNotFailIt) {
+  const auto subscription = Subscribe(1);
+  cluster_.RunFor(20s);
+  cluster_.Partition({{0}, {1, 2}});
+  ASSERT_TRUE(Publish(0, "x").ok());
+  cluster_.RunFor(1min);
+  EXPECT_EQ("", Leave());
+  EXPECT_EQ(Lines{"n0:sender_gone"}, Read(*subscription));
+}
+
+TEST_F(SimLeaveTest, APublisherThatHasReturnedSucceeds) {
+  const auto subscription = Subscribe(1);
+  cluster_.RunFor(20s);
+  cluster_.Pause(0);
+  cluster_.RunFor(6s);
+  cluster_.Resume(0);
+  ASSERT_TRUE(Publish(0, "x").ok());
+  EXPECT_EQ("", Leave());
+}
+
+TEST_F(SimLeaveTest, TheLastMemberSucceeds) {
+  cluster_.RunFor(20s);
+  for (const uint32_t node : {1u, 2u}) cluster_.Leave(node);
+  cluster_.RunFor(20s);
+  ASSERT_TRUE(Publish(0, "x").ok());
+  EXPECT_EQ("", Leave());
+}
+
 TEST_F(SimLeaveTest, WaitsForMessagesAndFailsTheRest) {
   for (const uint32_t node : {1u, 2u}) cluster_.OnMessage(node, [](const ReceivedMessage&) {});
   cluster_.Pause(2);

@@ -139,6 +139,7 @@ class Machine {
   Position CurrentPosition() const;
   bool IsAcknowledged(const Position& position) const;
   size_t QueuedBytes() const;
+  bool HasPublishedSince(Instant time) const { return publisher_.HasPublishedSince(time); }
   // The living members that have not answered topic messages or subscriptions in time, sorted.
   std::vector<std::string> UnreachableMembers() const;
   // The number of messages from other members that matched a subscription.

@@ -62,6 +62,12 @@ std::optional<Instant> Publisher::LastPublished(const Peer& peer, std::string_vi
   return last;
 }
 
+bool Publisher::HasPublishedSince(Instant time) const {
+  return last_published_cleared_ >= time ||
+         std::ranges::any_of(last_published_,
+                             [&](const auto& last) { return last.second >= time; });
+}
+
 void Publisher::LookUp(std::string_view topic) const {
   std::vector<Peer*>& found = lookup_.peers;
   found.clear();

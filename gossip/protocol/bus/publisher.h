@@ -43,6 +43,7 @@ class Publisher {
                                  std::span<const std::string_view> payloads);
   // Gives a gap to the subscriptions that this node learns of later, if they are older than `now`.
   void NoteLoss(Instant now, std::string_view topic);
+  bool HasPublishedSince(Instant time) const;
   // Gives a gap to the peer's known subscriptions. False if the loss concerns none.
   bool AppendLoss(Instant now, Peer& peer, std::string_view topic, const TopicRule& own_rule) const;
 
