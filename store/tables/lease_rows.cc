@@ -41,8 +41,9 @@ SqlTime LeaseDeadline() { return SqlTime::clock::now() + kLeaseStatementTimeout;
 // The parts of the statements that differ between the servers.
 struct LeaseDialect {
   const char* now_ms;
-  const char* server;  // the arguments of CONCAT that identify the server's process
-  const char* table;   // changes when the table is replaced
+  const char* server;   // the arguments of CONCAT that identify the server's process
+  const char* address;  // tells apart two clones whose `server` is equal
+  const char* table;    // changes when the table is replaced
   const char* is_writable;
   const char* makes_durable;
   const char* insert;
@@ -57,6 +58,7 @@ struct LeaseDialect {
 constexpr LeaseDialect kPostgresLeases{
     "CAST(EXTRACT(EPOCH FROM clock_timestamp()) * 1000 AS BIGINT)",
     "EXTRACT(EPOCH FROM pg_postmaster_start_time()), '/'",
+    "''",
     "pg_relation_filenode('ClusterKeyHistory')",
     "NOT pg_is_in_recovery() AND current_setting('default_transaction_read_only') = 'off'",
     " AND CASE WHEN current_setting('synchronous_commit') = 'off' "
@@ -73,7 +75,7 @@ constexpr LeaseDialect kPostgresLeases{
 // The upper bits of UUID_SHORT() are the server's start time. Reading them needs no privilege.
 constexpr LeaseDialect kMysqlLeases{
     "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000",
-    "@@server_id, '/', UUID_SHORT() >> 24, '/'",
+    "@@server_id, '/', UUID_SHORT() >> 24, '/'", "@@hostname, ':', @@port",
     "COALESCE((SELECT MAX(UNIX_TIMESTAMP(create_time)) FROM information_schema.tables WHERE "
     "table_schema = DATABASE() AND table_name = 'ClusterKeyHistory'), 0)",
     "CONCAT(@@GLOBAL.read_only) IN ('0', 'OFF') AND CONCAT(@@GLOBAL.innodb_read_only) IN ('0', "
@@ -426,14 +428,14 @@ absl::StatusOr<std::set<std::string>> LeaseRows::ReadMembers() {
 absl::StatusOr<std::string> ReadWritableServer(SqlConnection& connection, SqlTime deadline) {
   const LeaseDialect& words = LeaseDialectOf(connection.dialect());
   const std::string sql = absl::StrCat("SELECT CASE WHEN ", words.is_writable, " THEN CONCAT(",
-                                       words.server, ") ELSE '' END");
+                                       words.server, ", ' ', ", words.address, ") ELSE '' END");
   SOTTO_ASSIGN_OR_RETURN(const SqlResult result, connection.Run(sql, {}, deadline));
   const std::string* server = result.Text(0, 0);
   return server == nullptr ? "" : *server;
 }
 
 bool IsEpochOfServer(std::string_view epoch, const std::string& server) {
-  return epoch.starts_with(server);
+  return epoch.starts_with(server.substr(0, server.find(' ')));
 }
 
 // The row names no epoch, so each node still waits one TTL.
