@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/settings.h"
 #include "cmd/server/evidence_text.h"
 #include "cmd/server/log/event_log.h"
 #include "gossip/base/clock.h"
@@ -24,8 +25,9 @@ void EventOutput::LoadHandlers(const Config& config, NodeOptions& node) {
   const auto stored = NodeState::Read(state_dir, config.node.cluster, config.node.name);
   // Without the file, a host that has started before comes from 0.9.0, or has lost it.
   const bool is_first_start = stored.ok() && stored->boot_number <= 1;
-  const bool is_founder =
-      node.join.empty() && node.hints.empty() && FileExists(CaKeyPathIn(state_dir));
+  // The database names all running replicas. Another host without contacts may be dialed later.
+  const bool can_found = !PolicyOf(config).peers_return || FileExists(CaKeyPathIn(state_dir));
+  const bool is_founder = can_found && node.join.empty() && node.hints.empty();
   handlers_.HoldUserEvents(true);
   handlers_.Load(state_dir, /*is_new_host=*/is_first_start && !is_founder);
   node.on_join_history = std::bind_front(&HandlerRunner::OnJoinHistory, &handlers_);

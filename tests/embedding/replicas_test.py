@@ -146,6 +146,28 @@ class ReplicasTest(unittest.TestCase):
     def age_member_rows(self):
         self.database.query("UPDATE ClusterMembers SET LastSeenAt = LastSeenAt - 600000")
 
+    def test_the_first_replica_runs_its_handler_for_an_event_that_it_missed(self):
+        ran = self.root / "p0/ran"
+        config = self.root / "handler.toml"
+        config.write_text('[[handler]]\non = ["user_event:deploy"]\n'
+                          f'run = ["/bin/sh", "-c", "cat >{ran}"]\n')
+
+        def start_first():
+            host = self.host(0)
+            self.pods.place("p0", host)
+            self.pods.spawn("p0", [*host.prefix, "./sottod", "--config", str(config)],
+                            host.environment, cwd=self.root)
+
+        start_first()
+        self.meet(0)
+        self.pods.stop("p0")
+        self.launch(2)
+        self.meet(2)
+        self.sotto(2, "event", "deploy", "missed")
+        start_first()
+        wait_for("the handler runs", lambda: ran.exists() and ran.read_text() == "missed",
+                 details=self.pods.log_tails)
+
     def test_replicas_keep_the_existing_key_and_rotate_it(self):
         self.sotto(0, "config", "check")
         for command in "status", "check", "doctor":
