@@ -397,7 +397,8 @@ AgentStatus AgentAdmin::Status() const {
   const NodeKeys ring = parts_.keys->keyring().ring();
   for (const NodeKey& key : ring.keys) {
     out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),
-                        key.key->id() == ring.sealing ? report.kek : ""});
+                        key.key->id() == ring.sealing ? report.kek : "",
+                        parts_.keys->ActiveSince(key.key->id())});
   }
   out.lasting_notes = ServiceNotes(parts_, &out);
   if (parts_.disk) parts_.disk->AddNotes(&out.lasting_notes);

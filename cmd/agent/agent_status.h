@@ -39,6 +39,7 @@ struct KeySummary {
   AeadAlgorithm algorithm = AeadAlgorithm::kAes256Gcm;
   uint64_t generation = 0;
   std::string kek;  // the id of the KEK that encrypts it in the database; empty: none
+  std::optional<int64_t> active_since_ms{};  // Unix time of its activation, if that is known
 };
 
 struct AgentStatus {

@@ -13,13 +13,28 @@
 
 namespace sotto {
 
+KeyExchange::KeyExchange(NodeContext& context, NodeCipher& cipher, ViewPublisher& views,
+                         std::shared_ptr<KeyCourier> courier)
+    : context_(context), cipher_(cipher), views_(views), courier_(std::move(courier)) {
+  LogKeyInUse(nullptr);
+}
+
+void KeyExchange::LogKeyInUse(const ClusterKeyRef& previous) const {
+  const ClusterKeyRef& key = cipher_.keyring().sealing();
+  if (!key || (previous && previous->id() == key->id())) return;
+  LogFields fields = {{"key", ToString(key->id())}};
+  if (previous) fields.emplace_back("previous", ToString(previous->id()));
+  context_.reporter().Log(LogLevel::kInfo, "key_in_use", std::move(fields));
+}
+
 absl::Status KeyExchange::SetKeys(const std::vector<ClusterKeyRef>& keys, KeyId sealing) {
   Keyring next;
   for (const ClusterKeyRef& key : keys) SOTTO_RETURN_IF_ERROR(next.Install(key));
   SOTTO_RETURN_IF_ERROR(next.Use(sealing));
-  if (const ClusterKeyRef& before = cipher_.keyring().sealing())
-    context_.reporter().NoteKeySwitch(*before, next);
+  const ClusterKeyRef before = cipher_.keyring().sealing();
+  if (before) context_.reporter().NoteKeySwitch(*before, next);
   cipher_.ReplaceKeyring(std::move(next));
+  LogKeyInUse(before);
   views_.Publish();
   return absl::OkStatus();
 }
@@ -120,8 +135,7 @@ void KeyExchange::ConsiderSealing(KeyId id) {
   if (!courier_ || id == own->id()) return;
   const ClusterKeyRef key = cipher_.keyring().Find(id);
   if (!key || key->generation() <= own->generation()) return;
-  if (!courier_->UseNewer(id) || !RefreshKeys().ok()) return;
-  context_.reporter().Log(LogLevel::kInfo, "key_sealing", {{"key", ToString(id)}});
+  if (courier_->UseNewer(id)) RefreshKeys().IgnoreError();  // the next frame tries again
 }
 
 void KeyExchange::OnRecordChanged(const ClusterRecord& record) {

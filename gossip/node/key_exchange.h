@@ -31,8 +31,7 @@ class KeyExchange {
  public:
   // `courier` may be null.
   KeyExchange(NodeContext& context, NodeCipher& cipher, ViewPublisher& views,
-              std::shared_ptr<KeyCourier> courier)
-      : context_(context), cipher_(cipher), views_(views), courier_(std::move(courier)) {}
+              std::shared_ptr<KeyCourier> courier);
 
   // See the methods of the same names in node.h.
   absl::Status SetKeys(const std::vector<ClusterKeyRef>& keys, KeyId sealing);
@@ -63,6 +62,8 @@ class KeyExchange {
   std::optional<std::string> AnswerQuery(const ReceivedQuery& query);
 
  private:
+  // The audit record of docs/key-rotation.md. `previous` is null at the start.
+  void LogKeyInUse(const ClusterKeyRef& previous) const;
   void TakeKey(const std::string& peer, const std::string& wrapped, std::string_view labels);
 
   NodeContext& context_;

@@ -51,6 +51,8 @@ class KeyReconciler {
   KeyReport Report() const;
   DatabaseMode database_mode() const { return parts_.sharing.mode(); }
 
+  // When the cluster activated this key, in Unix milliseconds by this host's clock.
+  std::optional<int64_t> ActiveSince(KeyId id) const { return parts_.ledger.KnownActiveSince(id); }
   // Gives the keys their true ages, which planning needs.
   void CorrectKeyTimes(KeyRows* rows);
   // What the orders require and the members' answers do not confirm.

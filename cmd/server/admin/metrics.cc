@@ -305,6 +305,12 @@ void AddKeys(const DaemonSnapshot& s, Families& out) {
   out.Gauge("sotto_keyring_generation",
             "Generation number of the active cluster key in this node's database")
       .Add({}, generation);
+  out.Gauge("sotto_key_activated_timestamp_seconds",
+            "Time at which the cluster activated the key that this node encrypts with, in seconds "
+            "since the Unix epoch");
+  if (active != s.keys.end() && active->active_since_ms) {
+    out.Add({{"key_id", ToString(sealing)}}, *active->active_since_ms / 1000);
+  }
   out.Counter("sotto_key_seals_total",
               "Frames that this node has encrypted with the active cluster key")
       .Add({{"key_id", ToString(sealing)}}, s.stats.frames_sealed);

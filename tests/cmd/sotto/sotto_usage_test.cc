@@ -373,6 +373,17 @@ TEST(Explain, KnowsItsCodesAndTheNearest) {
   EXPECT_NE(RunSotto({"explain", "events"}).out.find("\nsuspected "), std::string::npos);
 }
 
+TEST(Explain, LeadsFromALeakToEachResponse) {
+  const RunResult page = RunSotto({"explain", "LEAK"});
+  EXPECT_EQ(page.exit, 0) << page.err;
+  EXPECT_EQ(page.out.rfind("leak\n  what  ", 0), 0u) << page.out;
+  const std::string json = RunSotto({"explain", "leak", "-o", "json"}).out;
+  for (const char* command :
+       {"sotto keys rotate --now", "sotto evict NAME", "sotto store take-over --compromised"}) {
+    EXPECT_NE(json.find(command), std::string::npos) << json;
+  }
+}
+
 TEST(Explain, KnowsEveryWordOfEvents) {
   const std::string words = "\n" + RunSotto({"explain", "events"}).out;
   int count = 0;

@@ -295,6 +295,12 @@ int64_t KeyLedger::ActiveSince(const KeyRow& active, int64_t now_ms) {
   return active_since_[active.id];
 }
 
+std::optional<int64_t> KeyLedger::KnownActiveSince(KeyId id) const {
+  const std::lock_guard lock(mutex_);
+  const auto since = active_since_.find(id);
+  return since == active_since_.end() ? std::nullopt : std::optional(since->second);
+}
+
 bool KeyLedger::MergeAge(KeyId id, int64_t since_ms) {
   const auto [held, is_new] = active_since_.try_emplace(id, since_ms);
   if (!is_new && since_ms + kAgeStepMs > held->second) return false;

@@ -93,6 +93,8 @@ class KeyLedger {
   // Since when the cluster has used `active`, by this host's clock. Members exchange ages and never
   // times, so a wrong clock causes at most one early rotation.
   int64_t ActiveSince(const KeyRow& active, int64_t now_ms);
+  // The time that ActiveSince has found for this key, in this process or an earlier one.
+  std::optional<int64_t> KnownActiveSince(KeyId id) const;
 
   // ---- what this node has seen in the database --------------------------------------------------
 

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
+#include "absl/strings/str_join.h"
 #include "cmd/agent/findings/setup_advice.h"
 #include "cmd/codes/codes.h"
 #include "cmd/sotto/commands/commands.h"
@@ -69,6 +71,39 @@ void PrintWrapped(std::ostream& out, const char* label, std::string_view text, s
   out << WrapWords(head, std::string(text), std::max(columns, kIndent + 20));
 }
 
+void PrintHead(std::ostream& out, const CodeInfo& info, size_t columns) {
+  out << info.code << '\n';
+  PrintWrapped(out, "  what", info.what, columns);
+  PrintWrapped(out, "  why", info.why, columns);
+}
+
+size_t PageColumns(Context& context) {
+  return std::min<size_t>(static_cast<size_t>(context.streams().columns), 100);
+}
+
+// A leak has no error code, because no node can detect it.
+int ExplainLeak(Context& context) {
+  const std::vector<std::string> responses = {
+      "If only the cluster key has leaked, such as in a database dump, run `sotto keys rotate "
+      "--now`. Exit code 0 means that every live member rejects all older keys. Then restart any "
+      "other program that reads the key. See \"Respond to a leaked key\" in key-rotation.md.",
+      "If a host is compromised, first run `sotto evict NAME` on an issuer, and follow its output. "
+      "If the host had the CA key, also replace the CA with `sotto ca rotate --compromised`.",
+      "If a replica or the replicas' CA key is compromised, eviction is not possible. Stop all "
+      "nodes, change the database password, any KEK and the CA, and run `sotto store take-over "
+      "--compromised`. Follow \"After a compromise\" in replicas.md."};
+  const std::string fix = absl::StrJoin(responses, " ");
+  const CodeInfo info{"leak", "Somebody outside the cluster may have one of its keys.",
+                      "The response depends on what else the thief has. A new cluster key does not "
+                      "keep out a thief who has a node's certificate, the CA key or access to the "
+                      "database.",
+                      fix};
+  return PrintOne(context, LocalEnvelope("sotto.code/1", CodeJson(info)), [&](std::ostream& out) {
+    PrintHead(out, info, PageColumns(context));
+    for (const std::string& one : responses) PrintWrapped(out, "  do", one, PageColumns(context));
+  });
+}
+
 int ExplainCode(Context& context, const std::string& code) {
   const CodeInfo* info = FindCode(code);
   if (info == nullptr) {
@@ -82,10 +117,8 @@ int ExplainCode(Context& context, const std::string& code) {
   }
   const json::value envelope = LocalEnvelope("sotto.code/1", CodeJson(*info));
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    const size_t columns = std::min<size_t>(static_cast<size_t>(context.streams().columns), 100);
-    out << info->code << '\n';
-    PrintWrapped(out, "  what", info->what, columns);
-    PrintWrapped(out, "  why", info->why, columns);
+    const size_t columns = PageColumns(context);
+    PrintHead(out, *info, columns);
     const std::vector<const SetupAdvice*> variants = AdviceVariants(info->code);
     for (const SetupAdvice* one : variants) PrintWrapped(out, "  do", LabelledFix(*one), columns);
     PrintWrapped(out, "  do", (variants.empty() ? "" : "Otherwise: ") + std::string(info->fix),
@@ -103,15 +136,18 @@ void AddExplain(Verb& root) {
   const auto flags = std::make_shared<Flags>();
   Verb verb = root.Sub("explain", "Explain an error code: its meaning, cause and fix")
                   .Details("This command does not need a running sottod.");
-  verb.Word("CODE", &flags->code, false,
-            "Code from an error message or the log, or \"events\" (default: list all codes)")
+  verb.Word(
+          "CODE", &flags->code, false,
+          "Code from an error message or the log, \"events\" or \"leak\" (default: list all codes)")
       .Text("--columns", &flags->columns, "A,B",
             "Columns to show in the list of codes: code, what, why, do (default: code,what)")
       .Example("sotto explain KEY_BAD_LENGTH", "Explain one error code")
       .Example("sotto explain events", "Explain the event types that `sotto events` shows")
+      .Example("sotto explain leak", "Show how to respond to a leaked key or a compromised host")
       .Run([&context, flags] {
         if (flags->code.empty()) return ListCodes(context, flags->columns);
         if (flags->code == "events") return ExplainEvents(context);
+        if (absl::EqualsIgnoreCase(flags->code, "leak")) return ExplainLeak(context);
         return ExplainCode(context, flags->code);
       });
 }
