@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cmd/api/leases/messages.h"
+#include "cmd/api/queries/messages.h"
 #include "cmd/api/requests.h"
 #include "cmd/api/responses.h"
 #include "cmd/api/services/messages.h"
@@ -47,6 +48,7 @@ enum class Style : uint8_t {
   kRawBody,      // the request is in the URL, and the body has any bytes
   kTopicStream,  // the frames of topics/frames.h
   kHeldStream,   // server-sent events: the response as `open`, then only comments
+  kAskedStream,  // server-sent events: the response as `open`, then each `query`
 };
 
 struct Route {
@@ -65,7 +67,8 @@ struct Route {
   bool IsStream() const {
     return style == Style::kEventStream || style == Style::kQueryStream ||
            style == Style::kStateStream || style == Style::kListStream ||
-           style == Style::kTopicStream || style == Style::kHeldStream;
+           style == Style::kTopicStream || style == Style::kHeldStream ||
+           style == Style::kAskedStream;
   }
   // The path without "{name}".
   std::string_view Prefix() const { return path.substr(0, path.find('{')); }
@@ -132,6 +135,12 @@ inline constexpr TypedRoute<EventRequest, EventSent> kPostEvent({"POST", "/v1/ev
 inline constexpr TypedRoute<QueryRequest, QuerySummary> kPostQuery(
     {"POST", "/v1/query", Permission::kApp, Pool::kCommands, "sotto.query/1",
      "Send a query and follow the replies", Style::kQueryStream});
+inline constexpr TypedRoute<Responder, Responder> kPostResponder(
+    {"POST", "/v1/responders", Permission::kApp, Pool::kInline, "sotto.responder/1",
+     "Receive the queries with these names, while this connection is open", Style::kAskedStream});
+inline constexpr TypedRoute<AnswerQueryRequest, EmptyRequest> kPostAnswer(
+    {"POST", "/v1/responders/answer", Permission::kApp, Pool::kStatus, "sotto.answered/1",
+     "Answer a query that a responder has received"});
 inline constexpr TypedRoute<PublishRequest, Published> kPostTopic(
     {"POST", "/v1/topics/{name}", Permission::kApp, Pool::kInline, "sotto.published/1",
      "Publish a message, or a batch of messages", Style::kRawBody});

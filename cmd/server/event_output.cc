@@ -14,11 +14,14 @@
 
 namespace sotto {
 
-EventOutput::EventOutput(const Config& config, DaemonLog* log)
+EventOutput::EventOutput(const Config& config, DaemonLog* log,
+                         std::function<bool()> program_answers)
     : log_(log),
       handlers_(config.handlers,
                 HandlerIdentity{config.node.cluster, config.node.name, config.admin.socket},
-                config.node.tags, [log](const LogRecord& record) { log->Write(record); }) {}
+                config.node.tags, [log](const LogRecord& record) { log->Write(record); }),
+      program_answers_(std::move(program_answers)),
+      responders_(std::bind_front(&EventOutput::AnsweredBy, this)) {}
 
 void EventOutput::LoadHandlers(const Config& config, NodeOptions& node) {
   const std::string& state_dir = config.node.state_dir;
@@ -79,9 +82,20 @@ void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query, bool program
     // An error is harmless: the query may have expired while the handler ran.
     node->Answer(id, payload).IgnoreError();
   };
-  // Without a handler, send an empty answer so that the querying node does not wait.
   const HandlerMessage message{query.from, query.name, query.payload};
-  if (!handlers_.OnQuery(message, deadline, answer) && !program_answers) answer("");
+  if (handlers_.OnQuery(message, deadline, answer) || program_answers) return;
+  // The empty answer keeps the querying node from waiting.
+  if (!responders_.Offer(query)) answer("");
+}
+
+std::string EventOutput::AnsweredBy(const std::string& name) const {
+  if (program_answers_()) return "the embedding program";
+  for (const HandlerStats& handler : handlers_.Stats()) {
+    for (const std::string& trigger : handler.on) {
+      if (TriggerMatches(trigger, "query:" + name)) return "a handler";
+    }
+  }
+  return "";
 }
 
 }  // namespace sotto

@@ -1,14 +1,16 @@
-// Passes the agent's events to the log, the API's event history and the handlers.
+// Passes the agent's events to the log, the API's event history, handlers and responders.
 //
 // Threads: the On methods are the agent's callbacks. Ownership: it must outlive the agent.
 #ifndef SOTTO_CMD_SERVER_EVENT_OUTPUT_H_
 #define SOTTO_CMD_SERVER_EVENT_OUTPUT_H_
 
+#include <functional>
 #include <string>
 
 #include "cmd/agent/agent.h"
 #include "cmd/config/config.h"
 #include "cmd/server/event_ring.h"
+#include "cmd/server/handlers/api_responders.h"
 #include "cmd/server/handlers/handler_runner.h"
 #include "cmd/server/log/log.h"
 
@@ -16,7 +18,8 @@ namespace sotto {
 
 class EventOutput {
  public:
-  EventOutput(const Config& config, DaemonLog* log);
+  // `program_answers` says whether the embedding program answers queries, once the agent runs.
+  EventOutput(const Config& config, DaemonLog* log, std::function<bool()> program_answers);
 
   // Reads the handlers' state, and connects them to the node. Call it with the state directory
   // locked. User events then wait until handlers().HoldUserEvents(false).
@@ -26,16 +29,23 @@ class EventOutput {
   // Adds changes of a lock's holder to the history, and ignores other records.
   void OnRecord(const LogRecord& record);
   void OnUserEvent(const UserEvent& event);
-  // Sends an empty answer if neither a handler nor the embedding program will answer.
+  // Responders get only a query that neither a handler nor the embedding program answers. If none
+  // of them wants it, it gets an empty answer.
   void OnQuery(Agent& agent, const ReceivedQuery& query, bool program_answers);
 
   EventRing& history() { return events_; }
   HandlerRunner& handlers() { return handlers_; }
+  ApiResponders& responders() { return responders_; }
 
  private:
+  // As ApiResponders::AnsweredBy.
+  std::string AnsweredBy(const std::string& name) const;
+
   DaemonLog* const log_;
   EventRing events_;
   HandlerRunner handlers_;
+  const std::function<bool()> program_answers_;
+  ApiResponders responders_;
 };
 
 }  // namespace sotto

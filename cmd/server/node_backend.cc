@@ -45,10 +45,11 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
 
 }  // namespace
 
-NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
-                         const StateSyncWatch* syncs, const ServerHost& host, ProcessHooks* process,
-                         ServerSockets* sockets, std::vector<HealthNote> start_notes,
-                         std::function<void()> on_left, StoredTags* stored_tags, MergedTags* tags)
+NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ApiResponders* responders,
+                         ServiceRegistry* services, const StateSyncWatch* syncs,
+                         const ServerHost& host, ProcessHooks* process, ServerSockets* sockets,
+                         std::vector<HealthNote> start_notes, std::function<void()> on_left,
+                         StoredTags* stored_tags, MergedTags* tags)
     : admin_(agent->admin()),
       node_(agent->node()),
       handlers_(handlers),
@@ -62,7 +63,8 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
                                               ProcessReports::Clock::now()),
              &vips_,
              &guard_,
-             [agent] { return agent->admin().ForgottenHosts(); }},
+             [agent] { return agent->admin().ForgottenHosts(); },
+             responders},
       syncs_(syncs),
       log_(host.log.get()),
       start_notes_(std::move(start_notes)),

@@ -34,9 +34,9 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
  public:
   // `start_notes` are the problems that were found at the start.
   // `on_left` runs after `sotto leave`, and must not block.
-  NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
-              const StateSyncWatch* syncs, const ServerHost& host, ProcessHooks* process,
-              ServerSockets* sockets, std::vector<HealthNote> start_notes,
+  NodeBackend(Agent* agent, HandlerRunner* handlers, ApiResponders* responders,
+              ServiceRegistry* services, const StateSyncWatch* syncs, const ServerHost& host,
+              ProcessHooks* process, ServerSockets* sockets, std::vector<HealthNote> start_notes,
               std::function<void()> on_left, StoredTags* stored_tags, MergedTags* tags);
 
   // AdminBackend

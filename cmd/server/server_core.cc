@@ -136,11 +136,15 @@ AgentOptions ServerCore::OptionsOfAgent() {
     if (options_.on_user_event) options_.on_user_event(agent, event);
   };
   options.on_query = [this](Agent& agent, const ReceivedQuery& query) {
-    // The agent's own subscription is one of the node's handlers.
-    output_.OnQuery(agent, query, options_.on_query || agent.node().CountQueryHandlers() > 1);
+    output_.OnQuery(agent, query, ProgramAnswers(agent));
     if (options_.on_query) options_.on_query(agent, query);
   };
   return options;
+}
+
+// The agent's own subscription is one of the node's query handlers.
+bool ServerCore::ProgramAnswers(Agent& agent) const {
+  return options_.on_query || agent.node().CountQueryHandlers() > 1;
 }
 
 // Adds the operator's tags to the program's.
@@ -208,9 +212,9 @@ void ServerCore::StartApi() {
     if (options_.on_left) boost::asio::post(io_, options_.on_left);
     boost::asio::post(io_, [this] { stop_wait_.RequestStop(); });
   };
-  backend_ = std::make_unique<NodeBackend>(agent_.get(), &output_.handlers(), services_.get(),
-                                           &state_syncs_, host_, &process_, &sockets_, StartNotes(),
-                                           on_left, stored_tags_.get(), tags_.get());
+  backend_ = std::make_unique<NodeBackend>(
+      agent_.get(), &output_.handlers(), &output_.responders(), services_.get(), &state_syncs_,
+      host_, &process_, &sockets_, StartNotes(), on_left, stored_tags_.get(), tags_.get());
   api_ = sockets_.Serve(process_.DescriptorBudget(), backend_.get(), &output_.history(),
                         log_->real_values());
 }

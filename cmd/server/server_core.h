@@ -66,6 +66,7 @@ class ServerCore {
   absl::Status StartParts();
   absl::Status StartAgent();
   AgentOptions OptionsOfAgent();
+  bool ProgramAnswers(Agent& agent) const;
   void ConfigureTags(NodeOptions& node, const LogSink& log);
   void ConfigureServices(NodeOptions& node, const LogSink& log);
   void QueueUpdate(const Event& event);
@@ -96,7 +97,7 @@ class ServerCore {
   ServerSockets sockets_{config_};
 
   // The agent's callbacks use these.
-  EventOutput output_{config_, log_};
+  EventOutput output_{config_, log_, [this] { return ProgramAnswers(*agent_); }};
   StateSyncWatch state_syncs_;
   std::unique_ptr<StoredTags> stored_tags_;
   std::unique_ptr<MergedTags> tags_;

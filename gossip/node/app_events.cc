@@ -18,7 +18,9 @@ namespace {
 
 absl::Status StatusOfVerdict(const SayResult& result, std::string_view kind,
                              std::string_view name) {
-  const std::string what = absl::StrCat(std::string(kind), " \"", std::string(name), "\"");
+  const std::string what = kind == "answer"
+                               ? "the answer"
+                               : absl::StrCat(std::string(kind), " \"", std::string(name), "\"");
   switch (result.verdict) {
     case SayVerdict::kOk:
       return absl::OkStatus();

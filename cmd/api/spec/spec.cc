@@ -22,6 +22,10 @@ constexpr char kOverview[] =
     "`owner` also needs root or the daemon's user. x-sotto-events gives the data of each "
     "server-sent event by its name. Clients must ignore unknown fields in responses.";
 
+constexpr char kRawBodyText[] =
+    "The bytes, which subscribers get unchanged. Turn off the client's JSON encoding for this "
+    "call, or a string arrives with quotes.";
+
 const char* PermissionName(Permission permission) {
   if (permission == Permission::kRead) return "read";
   if (permission == Permission::kApp) return "app";
@@ -53,7 +57,9 @@ json::object StreamEvents(const Route& route, SchemaBuilder& schemas) {
     return {{"reply", schemas.Of(QueryReply::Describe())}, {"summary", schemas.ResponseOf(route)}};
   }
   json::object events;
-  events[route.style == Style::kHeldStream ? "open" : "snapshot"] = schemas.ResponseOf(route);
+  const bool opens = route.style == Style::kHeldStream || route.style == Style::kAskedStream;
+  events[opens ? "open" : "snapshot"] = schemas.ResponseOf(route);
+  if (route.style == Style::kAskedStream) events["query"] = schemas.Of(PendingQuery::Describe());
   if (route.style == Style::kStateStream) events["change"] = schemas.Of(DocumentChange::Describe());
   if (route.style == Style::kEventStream) {
     events["event"] = schemas.Of(Event::Describe());
@@ -98,7 +104,9 @@ json::object Operation(const Route& route, SchemaBuilder& schemas) {
       Content("application/octet-stream", {{"type", "string"}, {"format", "binary"}});
   if (!route.HasJsonBody()) {
     operation["parameters"] = Parameters(route, schemas);
-    if (route.HasBody()) operation["requestBody"] = json::object{{"content", bytes}};
+    if (route.HasBody()) {
+      operation["requestBody"] = json::object{{"description", kRawBodyText}, {"content", bytes}};
+    }
   } else if (route.style != Style::kIgnoresBody) {
     operation["requestBody"] = RequestBody(route, schemas);
   }
@@ -112,10 +120,11 @@ json::object Operation(const Route& route, SchemaBuilder& schemas) {
   } else {
     success["content"] = Content("application/json", schemas.ResponseOf(route));
   }
-  const json::object failure{
-      {"description", "An error"},
-      {"content", Content("application/problem+json", schemas.Of(Problem::Describe()))}};
-  operation["responses"] = json::object{{"200", success}, {"default", failure}};
+  const json::object problem = Content("application/problem+json", schemas.Of(Problem::Describe()));
+  const json::object refusal{{"description", "This user, socket or host may not make the call"},
+                             {"content", problem}};
+  const json::object failure{{"description", "An error"}, {"content", problem}};
+  operation["responses"] = json::object{{"200", success}, {"403", refusal}, {"default", failure}};
   return operation;
 }
 
@@ -145,12 +154,19 @@ json::value OpenApiDocument() {
     path.as_object()[absl::AsciiStrToLower(std::string(route->method))] =
         Operation(*route, schemas);
   }
-  return json::object{
-      {"openapi", "3.1.0"},
-      {"info",
-       json::object{{"title", "sottod admin API"}, {"version", "1"}, {"description", kOverview}}},
-      {"paths", std::move(paths)},
-      {"components", json::object{{"schemas", schemas.definitions()}}}};
+  const json::object license{{"name", "Apache-2.0"}, {"identifier", "Apache-2.0"}};
+  // A host name here would send the calls of a client without a socket path to the network.
+  json::array servers;
+  servers.push_back(json::object{{"url", "/"}, {"description", "sottod's Unix socket"}});
+  return json::object{{"openapi", "3.1.0"},
+                      {"info", json::object{{"title", "sottod admin API"},
+                                            {"version", "1"},
+                                            {"description", kOverview},
+                                            {"license", license}}},
+                      {"servers", std::move(servers)},
+                      {"security", json::array()},  // a request carries no credentials
+                      {"paths", std::move(paths)},
+                      {"components", json::object{{"schemas", schemas.definitions()}}}};
 }
 
 }  // namespace sotto::api

@@ -62,6 +62,7 @@ struct EventParams {
   bool coalesce = true;
 };
 
+class ApiResponders;
 class ServiceRegistry;
 class StateGuard;
 class VipMonitor;
@@ -78,6 +79,7 @@ struct StateAdmin {
   VipMonitor* vips = nullptr;
   StateGuard* guard = nullptr;
   std::function<std::vector<std::string>()> forgotten = [] { return std::vector<std::string>(); };
+  ApiResponders* responders = nullptr;
 };
 
 struct TagsOutcome {

@@ -24,6 +24,7 @@
 #include "cmd/server/admin/api_keys_json.h"
 #include "cmd/server/admin/recovery_reply.h"
 #include "cmd/server/apps/state_guard.h"
+#include "cmd/server/handlers/api_responders.h"
 #include "cmd/server/leases/lease_routes.h"
 #include "cmd/server/leases/vip_monitor.h"
 #include "cmd/server/services/check_address.h"
@@ -476,6 +477,12 @@ Answer PostRenderReport(const StateAdmin& state, const api::RenderReport& report
   return Respond(api::kPostRenderReport, StateObserver(state), report);
 }
 
+Answer PostAnswer(const StateAdmin& state, const api::AnswerQueryRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string payload, PayloadFrom(request.content));
+  SOTTO_RETURN_IF_ERROR(state.responders->Answer(*state.node, request.id, payload));
+  return Respond(api::kPostAnswer, StateObserver(state), {});
+}
+
 Answer PostVipReport(const StateAdmin& state, const api::VipReport& report) {
   SOTTO_ASSIGN_OR_RETURN(const api::VipNotice notice, state.vips->Report(report));
   return Respond(api::kPostVipReport, StateObserver(state), notice);
@@ -597,6 +604,7 @@ constexpr Binding kBindings[] = {
     kBind<api::kPostReload, PostReload>,
     kBind<api::kGetEvents, GetEvents>,
     kBind<api::kPostEvent, PostEvent>,
+    kBind<api::kPostAnswer, kOnState<PostAnswer, true>>,
     kBind<api::kGetPing, GetPing>,
     kBind<api::kGetRtt, GetRtt>,
     kBind<api::kGetReach, GetReach>,
@@ -774,6 +782,9 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
   if (target.route == &api::kPostTopic || IsPublisherRoute(target.route)) {
     return Problem(404, codes::kApiUnknownCall, "sottod has no topics");
   }
+  if (target.route == &api::kPostResponder) {
+    return Problem(404, codes::kApiUnknownCall, "sottod has no responders");
+  }
   for (const Binding& binding : kBindings) {
     if (binding.route != target.route) continue;
     RealValues advice = own;
@@ -785,7 +796,8 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
         binding.route == &api::kPostServicePass || binding.route == &api::kPostServiceFail;
     const bool is_heartbeat =
         is_repeated && (answer.ok() || ErrorCode(answer.status()) == codes::kApiTooLarge);
-    if (binding.route->HasBody() && !is_heartbeat)
+    // So would answers, of which all but the first to a query fail.
+    if (binding.route->HasBody() && !is_heartbeat && binding.route != &api::kPostAnswer)
       backend.Audit(target.path, request.peer_uid, request.peer_pid, answer.status());
     if (!answer.ok()) return Problem(answer.status(), advice);
     reply.body = *std::move(answer);

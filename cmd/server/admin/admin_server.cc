@@ -17,10 +17,13 @@
 #include "cmd/server/admin/group_access.h"
 #include "cmd/server/admin/json_parts.h"
 #include "cmd/server/admin/monitor_handler.h"
+#include "cmd/server/handlers/api_responders.h"
 #include "cmd/server/leases/lease_routes.h"
 #include "cmd/server/services/state_streams.h"
 #include "cmd/server/topics/topic_routes.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node/ask_and_wait.h"
 
@@ -64,6 +67,15 @@ std::shared_ptr<HttpStream> WithSlot(const std::shared_ptr<HttpStream>& stream,
                                      const StreamQuota::Slot& slot) {
   using Both = std::pair<std::shared_ptr<HttpStream>, StreamQuota::Slot>;
   return {std::make_shared<Both>(stream, slot), stream.get()};
+}
+
+absl::StatusOr<std::shared_ptr<HttpStream>> OpenResponderStream(const StateAdmin& state,
+                                                                const ApiRequest& request) {
+  api::Responder responder;
+  SOTTO_RETURN_IF_ERROR(api::ParseRequest(request.target, request.body, &responder));
+  const std::string response = Respond(api::kPostResponder, {state.self, UnixMillis()}, responder);
+  return state.responders->Open(responder.names, request.is_application,
+                                ServerEvent("open", response));
 }
 
 // The ring's events for one client: a snapshot, then each change.
@@ -193,7 +205,7 @@ class AdminServer::Impl final {
     if (options_.monitor_listener >= 0) {
       http_.Listen(options_.monitor_listener, kMonitorLimits, &monitor_, options_.monitor_tls);
     }
-    events_->SetListener([this] { http_.WakeStreams(); });
+    SetStreamListener([this] { http_.WakeStreams(); });
   }
 
   ~Impl() {
@@ -213,7 +225,7 @@ class AdminServer::Impl final {
   }
 
   bool Stop(std::chrono::milliseconds grace) {
-    events_->SetListener(nullptr);
+    SetStreamListener(nullptr);
     // A restart must not wait for clients that wait for a lease.
     http_.loop()->Post([this] {
       is_stopping_ = true;
@@ -233,6 +245,11 @@ class AdminServer::Impl final {
  private:
   using Call = std::shared_ptr<HttpCall>;
 
+  void SetStreamListener(const std::function<void()>& wake) {
+    events_->SetListener(wake);
+    const StateAdmin* const state = backend_->state();
+    if (state != nullptr && state->responders != nullptr) state->responders->SetListener(wake);
+  }
   void Listen(AdminSocket* socket, Clients* clients) {
     if (socket == nullptr) return;
     clients->group = socket->group();
@@ -257,6 +274,7 @@ class AdminServer::Impl final {
   }
   void Serve(Clients& clients, HttpRequest http, Call call);
   void StreamState(const StateAdmin& state, const ApiRequest& request, Call call);
+  void OpenResponder(const StateAdmin& state, const ApiRequest& request, HttpCall& call);
   void ServeLeases(const Clients& clients, LeaseDriver& leases, const ApiRequest& request,
                    Call call);
   WorkerPool* OwnPoolOf(const api::Route* route);
@@ -329,6 +347,9 @@ void AdminServer::Impl::Serve(Clients& clients, HttpRequest http, Call call) {
   const bool is_state_stream = route == &api::kGetStateStream || route == &api::kGetServicesStream;
   if (is_state_stream && !http.is_head && backend_->state() != nullptr) {
     return StreamState(*backend_->state(), request, std::move(call));
+  }
+  if (route == &api::kPostResponder && backend_->state() != nullptr) {
+    return OpenResponder(*backend_->state(), request, *call);
   }
   if (route == &api::kPostTopic && backend_->state() != nullptr) {
     return clients.topics.Publish(*backend_->state(), std::move(request), std::move(call));
@@ -407,10 +428,24 @@ void AdminServer::Impl::StreamState(const StateAdmin& state, const ApiRequest& r
   call->Answer(NoThread());
 }
 
-// Large reads and writes to a stalled disk must not delay heartbeats, drains or the status.
+void AdminServer::Impl::OpenResponder(const StateAdmin& state, const ApiRequest& request,
+                                      HttpCall& call) {
+  StreamQuota::Slot slot;
+  if (!ReserveStream(request, call, &slot)) return call.Answer(TooManyStreams());
+  const auto stream = OpenResponderStream(state, request);
+  backend_->Audit(api::kPostResponder.path, request.peer_uid, request.peer_pid, stream.status());
+  if (!stream.ok()) return call.Answer(Problem(stream.status()));
+  call.Stream(WithSlot(*stream, slot));
+}
+
+// Large reads, and writes to a stalled disk, must not delay heartbeats, answers, drains or the
+// status.
 WorkerPool* AdminServer::Impl::OwnPoolOf(const api::Route* route) {
   if (route == &api::kGetState || route == &api::kGetServices) return &state_reads_;
-  if (route == &api::kPostServicePass || route == &api::kPostServiceFail) return &heartbeats_;
+  if (route == &api::kPostServicePass || route == &api::kPostServiceFail ||
+      route == &api::kPostAnswer) {
+    return &heartbeats_;
+  }
   const bool writes = route == &api::kPostState || route == &api::kPostService ||
                       route == &api::kPostServiceRemove || IsUndrainRoute(route);
   return writes ? &state_writes_ : nullptr;

@@ -54,7 +54,9 @@ LimitedAccess LimitedAccessOf(const api::Route& route) {
                         &api::kPostServicePass, &api::kPostServiceFail, &api::kPostRenderReport,
                         &api::kPostVipReport, &api::kPostLeaseRelease, &api::kPostPublisherClose,
                         &api::kPostFinish});
-  return reads || is_local ? LimitedAccess::kOpen : LimitedAccess::kUndecided;
+  // Every member may answer the queries that reach it.
+  const bool answers = IsRouteIn(route, {&api::kPostResponder, &api::kPostAnswer});
+  return reads || is_local || answers ? LimitedAccess::kOpen : LimitedAccess::kUndecided;
 }
 
 absl::Status CheckGroupAccess(const NodeView& view, const ApiRequest& request) {

@@ -106,6 +106,8 @@ TEST(ApiPermission, DependsOnTheRoute) {
   EXPECT_EQ(RoutesThatNeed(Permission::kApp),
             (std::set<std::string>{"POST /v1/event",
                                    "POST /v1/query",
+                                   "POST /v1/responders",
+                                   "POST /v1/responders/answer",
                                    "POST /v1/topics/{name}",
                                    "GET /v1/topics/{name}",
                                    "GET /v1/rtt",
@@ -199,6 +201,18 @@ TEST(ApiSpec, SuitsGeneratedClients) {
   EXPECT_GT(count(R"("integer")"), 0u);
   EXPECT_EQ(count(R"("integer")"), count(R"("format":"int64")"));
   EXPECT_EQ(count(R"("enum")"), 0u);
+}
+
+TEST(ApiSpec, HasWhatLintersRequire) {
+  const boost::json::value document = OpenApiDocument();
+  EXPECT_EQ(document.at_pointer("/servers/0/url"), "/");
+  EXPECT_TRUE(document.at("security").as_array().empty());
+  EXPECT_EQ(document.at_pointer("/info/license/identifier"), "Apache-2.0");
+  for (const auto& path : document.at("paths").as_object()) {
+    for (const auto& operation : path.value().as_object()) {
+      EXPECT_TRUE(operation.value().at("responses").as_object().contains("403")) << path.key();
+    }
+  }
 }
 
 TEST(ApiSpec, TheCheckedInFilesAreCurrent) {

@@ -319,6 +319,29 @@ TEST_F(EmbeddedServer, OnlyAQueryThatNobodyHandlesGetsAnEmptyAnswer) {
   EXPECT_THAT(Ask("load"), HasSubstr("from-watch"));
 }
 
+TEST_F(EmbeddedServer, TheProgramsQueriesReachNoResponder) {
+  SOTTO_ASSERT_OK(Start());
+  ASSERT_TRUE(Eventually([&] { return node().View()->standing.announced; }));
+  UnixHttp responder(AdminPath());
+  responder.Send(RequestText("/v1/responders", R"({"names":["load","last"]})"));
+  ASSERT_TRUE(responder.WaitFor("event: open"));
+  const auto answer = [this](const WatchItem& item) {
+    const auto* query = std::get_if<ReceivedQuery>(&item.body);
+    if (query != nullptr) node().Answer(query->id, "from-watch").IgnoreError();
+  };
+  auto watch = node().Watch(answer, {.answers_queries = true});
+  const HttpReply refusal = Post("/v1/responders", R"({"names":["load"]})");
+  EXPECT_EQ(refusal.status, 403);
+  EXPECT_THAT(refusal.body, HasSubstr("the embedding program"));
+  EXPECT_THAT(Ask("load"), HasSubstr("from-watch"));
+  ASSERT_TRUE(Eventually([&] { return Get("/v1/events").find("load") != std::string::npos; }));
+
+  watch.reset();
+  SOTTO_ASSERT_OK(node().Query({.name = "last", .timeout = Seconds(60)}, nullptr, nullptr));
+  ASSERT_TRUE(responder.WaitFor(R"("name":"last")"));
+  EXPECT_EQ(responder.input().find(R"("name":"load")"), std::string::npos);
+}
+
 TEST_F(EmbeddedServer, TheOperatorsLeaveCallsTheProgram) {
   options_.on_left = [this] { ++calls_; };
   SOTTO_ASSERT_OK(Start());

@@ -1,4 +1,5 @@
 // sotto query: asks members, and prints what they answer as it comes.
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <memory>
@@ -68,10 +69,10 @@ class Asking {
     const uint64_t expected = data.expected;
     const uint64_t answered = data.answered;
     PrintSummary(data, expected, answered);
-    if (answered > 0 && !said_something_) {
+    if (answered > 0 && empty_answers_ == answered) {
       context_.Note(
           "note: all answers were empty. A member also sends an empty answer if it has no handler "
-          "for this query name.");
+          "for this query name, and no application answers it.");
     }
     if (answered == expected && expected > 0) return kExitOk;
     if (answered > 0) return kExitPartial;
@@ -99,7 +100,7 @@ class Asking {
     const std::string& from = reply.from;
     const bool ack = reply.ack;
     (ack ? acked_ : answered_).insert(from);
-    said_something_ |= !ack && !ShownPayload(reply.content).empty();
+    if (!ack && ShownPayload(reply.content).empty()) ++empty_answers_;
     switch (context_.format()) {
       case Format::kJson:
         replies_.push_back(raw);
@@ -133,8 +134,11 @@ class Asking {
     } else if (context_.format() == Format::kJsonl) {
       context_.out() << JsonLine(summary_.json) << '\n';
     } else if (context_.format() != Format::kTsv && expected > 0) {
-      std::string text = std::to_string(answered) + " of " + Plural(expected, "member") +
-                         " answered, " + std::to_string(data.acked) + " confirmed receipt";
+      // A node with nothing to answer the query sends an empty answer.
+      std::string text = std::to_string(answered - std::min(answered, empty_answers_)) + " of " +
+                         Plural(expected, "member") + " answered, ";
+      if (empty_answers_ > 0) text += std::to_string(empty_answers_) + " sent an empty answer, ";
+      text += std::to_string(data.acked) + " confirmed receipt";
       std::vector<std::string> heard_only;
       for (const std::string& name : acked_) {
         if (!answered_.contains(name)) heard_only.push_back(name);
@@ -149,7 +153,7 @@ class Asking {
   Context& context_;
   json::array replies_;
   std::set<std::string> acked_, answered_;
-  bool said_something_ = false;
+  uint64_t empty_answers_ = 0;
   api::Response<api::QuerySummary> summary_;
 };
 
@@ -180,9 +184,9 @@ void AddQuery(Verb& root) {
   Verb verb = root.Sub("query", "Send a query to members and print their answers")
                   .Details(
                       "The exit status is 0 if all queried members answered, 3 if only some did, "
-                      "and 6 if none did.");
+                      "and 6 if none did. An empty answer counts for it.");
   verb.Word("NAME", &flags->name, true,
-            "Name of the query; the handlers for \"query:NAME\" answer it")
+            "Name of the query; a handler for \"query:NAME\" or an application answers it")
       .Word("PAYLOAD", &flags->payload, false,
             "Data to send, up to about 1 KiB; - reads standard input")
       .Text("--file", &flags->file, "FILE", "Read the payload from FILE")
