@@ -10,6 +10,7 @@ import atexit
 import base64
 import collections
 import contextlib
+import datetime
 import functools
 import grp
 import itertools
@@ -24,7 +25,7 @@ import sys
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 from urllib.parse import quote, urlencode
@@ -89,10 +90,23 @@ class TopicItem(_TopicFields):
     topic = ""             # of a message in a subscription to a prefix
 
 
-class Answers(NamedTuple):
-    """The result of a query."""
+class _AnswerFields(NamedTuple):
     answers: dict[str, bytes]  # responses by member name
     silent: list[str]          # queried members that did not respond in time
+
+
+class Answers(_AnswerFields):
+    """The result of a query. It unpacks into the two fields above."""
+    unanswered: tuple[str, ...] = ()  # members that received the query, but did not answer in time
+
+
+class Query(NamedTuple):
+    """What queries() yields. Pass it to answer()."""
+    sender: str            # the member that asks
+    name: str
+    payload: bytes
+    expires_at: float      # as time.time(); a later answer is refused
+    id: str
 
 
 class SottoError(Exception):
@@ -910,13 +924,44 @@ class Client:
         body = {"name": name, "payload_base64": _base64(payload), "names": _names(names),
                 "tags": dict(tags or {}), "timeout_s": timeout}
         answers: dict[str, bytes] = {}
+        reached: set[str] = set()
         connection = self._open("POST", "/v1/query", body, timeout + self._timeout)
         for kind, _, data in connection.read_events():
             if kind == "summary":
                 break
+            reached.add(data["from"])
             if not data["ack"]:
                 answers[data["from"]] = base64.b64decode(data["payload_base64"])
-        return Answers(answers, data["data"]["silent"])
+        result = Answers(answers, data["data"]["silent"])
+        result.unanswered = tuple(sorted(reached - answers.keys()))
+        return result
+
+    def queries(self, names: str | Iterable[str],
+                patience: float = 30.0) -> Generator[Query, None, None]:
+        """Yields the queries with these exact names, from this call until the result's close()."""
+        events = self._follow(lambda: "/v1/responders", patience, body={"names": _names(names)})
+        try:
+            next(events)
+        except SottoError as error:
+            if error.code != "API_UNKNOWN_CALL":
+                raise
+            # COMPAT(0.9.0): its sottod lacks the route.
+            raise SottoError("DAEMON_TOO_OLD", "this sottod cannot pass queries to a client",
+                             "it is an older release", "upgrade sottod") from error
+        received = (_query(data) for kind, _, data in events if kind == "query")
+        # A query can expire in the socket while the caller is busy.
+        return (query for query in received if time.time() < query.expires_at)
+
+    def answer(self, query: Query, payload: str | bytes) -> bool:
+        """Sends up to 1 KiB. Returns False if the query has expired or has an answer already, or
+        if sottod is down or busy."""
+        try:
+            self._post("/v1/responders/answer", id=query.id, payload_base64=_base64(payload))
+        except SottoError as error:
+            if error.code not in ("QUERY_UNKNOWN", "NODE_NOT_READY", *PASSING):
+                raise
+            return False
+        return True
 
     def publish(self, topic: str, payload: str | bytes) -> None:
         """Publishes a message of up to 1 MiB. It waits while a subscribing member is behind."""
@@ -1103,12 +1148,12 @@ class Client:
         return connection
 
     def _follow(self, target: Callable[[], str], patience: float,
-                is_patient: bool = False) -> Iterator[tuple[str, int, Any]]:
+                is_patient: bool = False, body: Any = None) -> Iterator[tuple[str, int, Any]]:
         """Reads an event stream. Once sottod has answered, it reconnects after a restart."""
-        deadline = math.inf
+        method, deadline = "GET" if body is None else "POST", math.inf
         while True:
             try:
-                for event in self._open("GET", target(), None, SILENCE_S).read_events():
+                for event in self._open(method, target(), body, SILENCE_S).read_events():
                     is_patient, deadline = True, math.inf
                     yield event
             except SottoError as error:
@@ -1121,6 +1166,11 @@ class Client:
 
 def _names(names: str | Iterable[str]) -> list[str]:
     return [names] if isinstance(names, str) else list(names)
+
+
+def _query(data: Any) -> Query:
+    return Query(data["from"], data["name"], base64.b64decode(data["payload_base64"]),
+                 datetime.datetime.fromisoformat(data["expires_at"]).timestamp(), data["id"])
 
 
 def _target(path: str, **query: str | int | None) -> str:

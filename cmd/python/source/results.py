@@ -62,10 +62,23 @@ class TopicItem(_TopicFields):
     topic = ""             # of a message in a subscription to a prefix
 
 
-class Answers(NamedTuple):
-    """The result of a query."""
+class _AnswerFields(NamedTuple):
     answers: dict[str, bytes]  # responses by member name
     silent: list[str]          # queried members that did not respond in time
+
+
+class Answers(_AnswerFields):
+    """The result of a query. It unpacks into the two fields above."""
+    unanswered: tuple[str, ...] = ()  # members that received the query, but did not answer in time
+
+
+class Query(NamedTuple):
+    """What queries() yields. Pass it to answer()."""
+    sender: str            # the member that asks
+    name: str
+    payload: bytes
+    expires_at: float      # as time.time(); a later answer is refused
+    id: str
 
 
 class SottoError(Exception):
