@@ -59,7 +59,6 @@ LockFlags WithLockDefaults(LockFlags flags) {
     if (flags.hold_s == 0) flags.hold_s = share_s;
     if (run.exit_if_held < 0) run.exit_if_held = 0;
     if (run.exit_if_lost < 0) run.exit_if_lost = kExitScheduledRunLost;
-    run.earlier_run_age = api::LeaseDuration(std::max(flags.period_s / 2, flags.hold_s));
     flags.no_wait = true;
   }
   if (run.candidate.ttl_s == 0) run.candidate.ttl_s = kDefaultLeaseTtl.count();

@@ -103,6 +103,11 @@ class LockHolder {
     return status.ok() && matters ? BootNow() + kRecordSpreadTime : Instant();
   }
 
+  Duration EarlierRunAge() const {
+    if (run_.period == Duration()) return Duration::Max();
+    return std::max(run_.period / 2, run_.hold_at_least);
+  }
+
   // Returns the exit code if the lease was not acquired.
   std::optional<int> Acquire() {
     const LockCandidate::Acquisition result =
@@ -110,7 +115,7 @@ class LockHolder {
                             .needed = RecordReadTime() + kKillMargin + run_.grace +
                                       run_.candidate.ttl() / lease::kRenewalsPerTtl,
                             .confirms_holder = run_.exit_if_held >= 0,
-                            .earlier_run_age = run_.earlier_run_age});
+                            .earlier_run_age = EarlierRunAge()});
     if (result.signal != 0) return kExitSignalBase + result.signal;
     if (result.status.ok()) return std::nullopt;
     if (result.is_held_elsewhere) return static_cast<int>(run_.exit_if_held);

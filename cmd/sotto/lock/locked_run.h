@@ -20,8 +20,7 @@ struct LockedRun {
   Duration grace;  // at most half the TTL
   Duration wait;   // for the lease; Duration::Max(): without a limit
   Duration hold_at_least;
-  Duration period;                             // of --every; otherwise zero
-  Duration earlier_run_age = Duration::Max();  // see LockCandidate::Terms
+  Duration period;  // of --every; otherwise zero
   bool waits_for_children = false;
   int64_t exit_if_held = -1;  // -1: report it as an error
   int64_t exit_if_lost = kExitTryAgain;
