@@ -1,5 +1,6 @@
 #include "cmd/agent/diagnostics/reverse_ping.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -28,8 +29,10 @@ using Clock = std::chrono::steady_clock;
 constexpr char kTopic[] = "reverse-ping";
 constexpr char kPending[] = "pending";
 constexpr std::chrono::seconds kPingTimeout{2};
-constexpr std::chrono::milliseconds kFirstPause{250};
-constexpr std::chrono::milliseconds kLaterPause{1'000};
+// The pauses grow quickly, because each request counts against the rate limit for queries.
+constexpr std::chrono::milliseconds kFirstPause{10};
+constexpr std::chrono::milliseconds kLongestPause{1'000};
+constexpr int kPauseGrowth = 5;
 
 std::string TimeText(const std::optional<Duration>& time) {
   return time ? absl::StrCat(time->nanos()) : "-";
@@ -84,7 +87,7 @@ absl::StatusOr<std::string> AwaitAnswer(Node& node, const std::string& member,
   const Clock::time_point start = Clock::now();
   const std::string id = absl::StrCat(start.time_since_epoch().count());
   std::chrono::milliseconds left = timeout;
-  for (std::chrono::milliseconds pause = kFirstPause;; pause = kLaterPause) {
+  for (auto pause = kFirstPause;; pause = std::min(pause * kPauseGrowth, kLongestPause)) {
     QueryParams query = QueryTo(member, left);
     query.payload = absl::StrCat(kTopic, "\n", id);
     std::string answer;
