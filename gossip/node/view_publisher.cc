@@ -11,13 +11,18 @@
 namespace sotto {
 namespace {
 
-// Round trip times and view agreement change without an event. They are at most this old.
+// Round trip times and the counts of agreeing views change without an event. They are at most this
+// old.
 constexpr Duration kViewAgeMax = Duration::Seconds(1);
 // The delay between two flushes grows with the cluster. Otherwise building views would take most
 // of the CPU time when many members join.
 constexpr int64_t kFlushFreeMembers = 32;
 constexpr Duration kFlushDelayPerMember = Duration::Micros(400);
 constexpr Duration kFlushDelayMax = Duration::Millis(200);
+
+bool DoAllKnownViewsAgree(const ViewAgreement& views) {
+  return views.agree > 0 && views.agree == views.known;
+}
 
 // A starting node has no Alive statement until it announces itself.
 void AddOwnAddresses(NodeView* view) {
@@ -76,6 +81,7 @@ void ViewPublisher::Publish() {
   const ViewAgreement agreement = protocol.view_agreement();
   view->views_agree = agreement.agree;
   view->views_known = agreement.known;
+  shows_agreement_ = DoAllKnownViewsAgree(agreement);
   describe_(view.get());
   AddOwnAddresses(view.get());
   is_outdated_ = false;
@@ -114,6 +120,11 @@ void ViewPublisher::EnqueueProtocolEvent(const Event& event) {
 }
 
 void ViewPublisher::ScheduleFlush() {
+  // Callers such as `sotto join` wait for the agreement, so the next view must show it.
+  if (!shows_agreement_ && !is_outdated_ &&
+      DoAllKnownViewsAgree(context_.protocol().view_agreement())) {
+    is_outdated_ = true;
+  }
   if (items_.empty() || is_flush_scheduled_ || context_.stopped()) return;
   if (SteadyNow() >= next_flush_) return Flush();
   is_flush_scheduled_ = true;

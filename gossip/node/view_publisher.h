@@ -47,7 +47,8 @@ class ViewPublisher {
   void EnqueueProtocolEvent(const Event& event);
   // Gives the queued items to the subscriptions, with a new view.
   void Flush();
-  // Flushes now, or after a short delay if a view of many members was just built.
+  // Call it after each input. It flushes now, or after a short delay if a view of many members was
+  // just built.
   void ScheduleFlush();
   void Stop();
 
@@ -67,6 +68,7 @@ class ViewPublisher {
   bool is_flush_scheduled_ = false;
   Instant next_flush_;
   uint64_t view_sequence_ = 0;
+  bool shows_agreement_ = false;  // the current view does
   // View() reads it without the node lock. At worst it returns a view that is being replaced.
   std::atomic<bool> is_outdated_{true};
   mutable std::mutex view_mutex_;  // guards view_
