@@ -418,6 +418,22 @@ TEST_F(DoctorTest, ADashboardNeedsANode) {
   EXPECT_EQ(result.out, "");
 }
 
+TEST(Doctor, IgnoresTheCertificateOfAMemberThatHasLeft) {
+  for (const std::string state : {"left", "dead"}) {
+    const TempDir dir;
+    FakeDaemon daemon(dir.File("s"));
+    daemon.Answer("GET /v1/certs/members",
+                  R"({"schema":"sotto.member_certs/1","data":[)"
+                  R"({"member":"p1","state":"alive","valid_s":86400,"expiry":"ok"},)"
+                  R"({"member":"p2","valid_s":-5,"expiry":"expired","state":")" +
+                      state + R"("}]})");
+    const RunResult result = RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"),
+                                       "doctor", "--only", "certificates"});
+    EXPECT_EQ(result.exit, state == "left" ? 0 : 1) << result.out;
+    EXPECT_EQ(Has(result.out, "p2"), state == "dead") << result.out;
+  }
+}
+
 TEST(Doctor, ShowsTheCertificateThatTheDaemonWarnsAbout) {
   const TempDir dir;
   FakeDaemon daemon(dir.File("s"));

@@ -399,15 +399,18 @@ class Doctor {
   }
 
   Finding LookAtCertificates() {
-    const auto certificates = client_.Call(api::kGetMemberCerts);
+    auto certificates = client_.Call(api::kGetMemberCerts);
     if (!certificates.ok()) return FailureOf(context_, certificates.status());
+    // Nobody renews the certificate of a member that has left.
+    std::erase_if(certificates->data,
+                  [](const auto& one) { return one.state == "left" && !one.self; });
     const auto level_of = [](const api::Certificate& one) {
       if (one.expiry == "expired" || one.valid_s <= 0) return Level::kFailure;
       return one.expiry == "ok" ? Level::kOk : Level::kWarning;
     };
     // A fresh short-lived certificate must not hide one that is overdue but expires later.
     const auto worst = std::ranges::max_element(certificates->data, {}, [&](const auto& one) {
-      return std::tuple(level_of(one), one.state != "left", -one.valid_s);
+      return std::tuple(level_of(one), -one.valid_s);
     });
     if (worst == certificates->data.end()) {
       return {Level::kSkipped, "no member certificate is known", {}};
