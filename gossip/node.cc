@@ -14,8 +14,8 @@
 #include "crypto/openssl_check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
-#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/system_limits.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/node/leave_status.h"
 #include "gossip/node/log_queue.h"
@@ -250,7 +250,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options) {
   auto node = std::unique_ptr<Node>(new Node());
   node->impl_ = std::make_shared<Impl>();
   std::shared_ptr<KeyCourier> courier = options.courier;
-  SOTTO_RETURN_IF_ERROR(CatchThreadLimit([&] {
+  SOTTO_RETURN_IF_ERROR(CatchSystemLimits([&] {
     absl::Status status = node->impl_->Start(std::move(options));
     if (status.ok() && courier) node->impl_->LetKeep(std::move(courier), node.get());
     return status;

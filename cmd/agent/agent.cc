@@ -13,8 +13,8 @@
 #include "cmd/agent/hosts/member_list.h"
 #include "crypto/openssl_check.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/system_limits.h"
 
 namespace sotto {
 namespace {
@@ -64,7 +64,7 @@ absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const 
   parts.config = static_cast<const AgentConfig&>(options);
   parts.never_stale = std::move(options.never_stale);
   parts.log = SerializedLog(std::move(options.log));
-  SOTTO_RETURN_IF_ERROR(CatchThreadLimit(
+  SOTTO_RETURN_IF_ERROR(CatchSystemLimits(
       [&] { return parts.Start(host, options.configure_node, std::move(consumers)); }));
   return agent;
 }

@@ -20,6 +20,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/url_text.h"
+#include "gossip/network/system_limits.h"
 #include "gossip/network/udp_transport.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
@@ -65,9 +66,11 @@ class AddressChecker {
     for (const std::string& text : gossip_.bind) {
       const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(text);
       if (!endpoint.ok()) continue;
-      const absl::Status status = UdpTransport::Open(io.get_executor(), {*endpoint}).status();
+      const absl::Status status = CatchSystemLimits(
+          [&] { return UdpTransport::Open(io.get_executor(), {*endpoint}).status(); });
       const std::string code = ErrorCode(status);
       if (status.ok() || (code == codes::kAddressInUse && IsOurs(text))) continue;
+      if (code == codes::kProcessStartFailed) return;  // the start reports the limit itself
       Add(FindingLevel::kError, "gossip.bind", code, std::string(status.message()),
           code == codes::kAddressNotLocal ? LostAddressFix(LookAtThisHost(), *endpoint)
                                           : BindFix(code, *endpoint));
@@ -83,6 +86,7 @@ class AddressChecker {
       close(*listener);
       return;
     }
+    if (ErrorCode(listener.status()) == codes::kProcessStartFailed) return;  // as in CheckBind
     const std::string code = ErrorCode(listener.status());
     if (code == codes::kAddressInUse && is_running_) return;
     Add(FindingLevel::kError, "http.bind", code, std::string(listener.status().message()),

@@ -11,15 +11,18 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/system_limits.h"
 #include "gossip/network/udp_transport.h"
 
 namespace sotto {
 
 absl::StatusOr<int> OpenHttpListener(const Endpoint& endpoint) {
-  boost::asio::io_context io;
-  boost::asio::ip::tcp::acceptor acceptor(io);
-  SOTTO_RETURN_IF_ERROR(BindTcp(acceptor, endpoint));
-  return acceptor.release();
+  return CatchSystemLimits([&]() -> absl::StatusOr<int> {
+    boost::asio::io_context io;
+    boost::asio::ip::tcp::acceptor acceptor(io);
+    SOTTO_RETURN_IF_ERROR(BindTcp(acceptor, endpoint));
+    return acceptor.release();
+  });
 }
 
 absl::StatusOr<int> OpenDualStackListener(const Endpoint& endpoint) {

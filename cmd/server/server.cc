@@ -14,6 +14,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/system_limits.h"
 
 namespace sotto {
 namespace {
@@ -57,7 +58,11 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options) {
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options, ServerHost host) {
-  auto core = std::make_unique<ServerCore>(std::move(options), std::move(host));
+  std::unique_ptr<ServerCore> core;
+  SOTTO_RETURN_IF_ERROR(CatchSystemLimits([&] {
+    core = std::make_unique<ServerCore>(std::move(options), std::move(host));
+    return absl::OkStatus();
+  }));
   SOTTO_RETURN_IF_ERROR(core->Start());
   return std::unique_ptr<Server>(new Server(std::move(core)));
 }

@@ -17,9 +17,9 @@
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/socket_address.h"
-#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
+#include "gossip/network/system_limits.h"
 #include "gossip/node/leave_status.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
@@ -53,7 +53,7 @@ ServerCore::~ServerCore() {
 
 absl::Status ServerCore::Start() {
   if (options_.handle_signals) stop_wait_.CatchSignals();
-  absl::Status status = CatchThreadLimit([this] { return StartParts(); });
+  absl::Status status = CatchSystemLimits([this] { return StartParts(); });
   if (status.ok() || service_events_ == nullptr) return status;
   // These parts use the agent from their own threads.
   process_.OnStartFailed();

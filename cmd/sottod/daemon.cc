@@ -33,6 +33,7 @@
 #include "cmd/sottod/start_guard.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/system_limits.h"
 #include "store/files/node_state.h"
 
 namespace sotto {
@@ -300,8 +301,11 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded,
     log->Flush();
     if (restart->is_prepared()) restart->Exec();
   });
-  Daemon daemon(loaded, log, &guard, restart);
-  const absl::Status status = daemon.Start(sources, secrets_locked, accept_rollback);
+  std::optional<Daemon> daemon;
+  const absl::Status status = CatchSystemLimits([&] {
+    return daemon.emplace(loaded, log, &guard, restart)
+        .Start(sources, secrets_locked, accept_rollback);
+  });
   if (!status.ok()) {
     LogRecord record = FailureRecord("start_failed", status);
     const auto& node = loaded.config.node;
@@ -312,7 +316,7 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded,
     log->Finish();
     return code;
   }
-  return daemon.Run();
+  return daemon->Run();
 }
 
 }  // namespace sotto

@@ -15,6 +15,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/system_limits.h"
 
 namespace sotto {
 namespace {
@@ -23,7 +24,7 @@ namespace {
 absl::StatusOr<std::unique_ptr<dns::Server>> OpenDns(const Config::Dns& config) {
   if (config.bind.empty()) return std::unique_ptr<dns::Server>();
   SOTTO_ASSIGN_OR_RETURN(const Endpoint endpoint, ParseHttpBind(config.bind));
-  absl::StatusOr<std::unique_ptr<dns::Server>> server = dns::Server::Open(endpoint);
+  auto server = CatchSystemLimits([&] { return dns::Server::Open(endpoint); });
   if (ErrorCode(server.status()) == codes::kAddressNotLocal) return std::unique_ptr<dns::Server>();
   if (!server.ok()) return WithContext(server.status(), "dns.bind");
   return server;
@@ -127,7 +128,10 @@ void LookupServers::RetryConsul() {
   if (consul_ != nullptr || config.bind.empty()) return;
   const absl::StatusOr<int> listener = OpenConsul(config);
   if (listener.value_or(-1) < 0) return LogNotStarted("consul", config.bind, listener.status());
-  const absl::Status started = CatchThreadLimit([&] { StartConsul(*listener); });
+  const absl::Status started = CatchSystemLimits([&] {
+    StartConsul(*listener);
+    return absl::OkStatus();
+  });
   if (started.ok()) return LogStarted("consul", config.bind);
   close(*listener);
   LogNotStarted("consul", config.bind, started);

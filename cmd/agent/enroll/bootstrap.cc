@@ -33,6 +33,7 @@
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
+#include "gossip/network/system_limits.h"
 #include "gossip/network/udp_transport.h"
 
 namespace sotto {
@@ -72,9 +73,10 @@ class WaitingListener final : public WaitingIssuer {
     SOTTO_RETURN_IF_ERROR(FillRandom(id));
     id_ = IssuerListDigest(options_.issuers) + std::string(id.begin(), id.end());
     for (const Endpoint& address : options_.addresses) {
-      SOTTO_ASSIGN_OR_RETURN(sockets_.emplace_back(), ListenAt(address));
+      SOTTO_ASSIGN_OR_RETURN(sockets_.emplace_back(),
+                             CatchSystemLimits([&] { return ListenAt(address); }));
     }
-    if (!stop_.Open()) return absl::InternalError("cannot create a pipe");
+    if (!stop_.Open()) return FileLimitError();
     return StartThread(&thread_, [this] { AcceptUntilStopped(); });
   }
 

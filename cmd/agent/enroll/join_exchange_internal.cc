@@ -10,6 +10,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <thread>
 
 #include "absl/strings/str_cat.h"
@@ -22,6 +23,7 @@
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/segment_watch.h"
+#include "gossip/network/system_limits.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
 
@@ -95,8 +97,8 @@ std::vector<Endpoint> AddressesOf(const InviteToken& token, std::mt19937& random
 
 namespace {
 
-int DialIssuer(const tcp::endpoint& address, bool has_small_segments,
-               GuestChannel::Clock::time_point deadline, Endpoint* own, std::string* why) {
+absl::StatusOr<int> ConnectToIssuer(const tcp::endpoint& address, bool has_small_segments,
+                                    GuestChannel::Clock::time_point deadline, Endpoint* own) {
   boost::asio::io_context io;
   tcp::socket socket(io);
   boost::asio::steady_timer timer(io, deadline);
@@ -113,12 +115,17 @@ int DialIssuer(const tcp::endpoint& address, bool has_small_segments,
     timer.cancel();
   });
   io.run();
-  if (result) {
-    *why = result.message();
-    return -1;
-  }
+  if (result) return absl::UnavailableError(result.message());
   *own = FromAsio(socket.local_endpoint(result).address(), 0);
   return socket.release(result);
+}
+
+int DialIssuer(const tcp::endpoint& address, bool has_small_segments,
+               GuestChannel::Clock::time_point deadline, Endpoint* own, std::string* why) {
+  const absl::StatusOr<int> fd = CatchSystemLimits(
+      [&] { return ConnectToIssuer(address, has_small_segments, deadline, own); });
+  if (!fd.ok()) *why = std::string(fd.status().message());
+  return fd.value_or(-1);
 }
 
 absl::StatusOr<invite::JoinAnswer> ExchangeOnce(int fd, const InviteToken& token,
@@ -165,15 +172,20 @@ absl::StatusOr<invite::JoinAnswer> Exchange(int fd, const InviteToken& token,
                                             const JoinOptions& options,
                                             GuestChannel::Clock::time_point deadline) {
   const std::chrono::nanoseconds within = deadline - GuestChannel::Clock::now();
-  ExchangeWatch watch(fd, std::min(kIssuerPatience, Duration::Nanos(within.count() / 3)));
+  std::optional<ExchangeWatch> watch;
+  CatchSystemLimits([&] {
+    watch.emplace(fd, std::min(kIssuerPatience, Duration::Nanos(within.count() / 3)));
+    return absl::OkStatus();
+  }).IgnoreError();  // an ordinary path needs no watch
   auto answer = ExchangeOnce(fd, token, request, key_pem, options, deadline);
-  if (answer.ok() || ErrorCode(answer.status()) == codes::kJoinBusy || !watch.HasStalled()) {
+  if (answer.ok() || ErrorCode(answer.status()) == codes::kJoinBusy || !watch ||
+      !watch->HasStalled()) {
     return answer;
   }
   deadline = GuestChannel::Clock::now() + within;
   Endpoint own;
   std::string why;
-  fd = DialIssuer(watch.peer(), /*has_small_segments=*/true, deadline, &own, &why);
+  fd = DialIssuer(watch->peer(), /*has_small_segments=*/true, deadline, &own, &why);
   if (fd < 0) return answer;
   return ExchangeOnce(fd, token, std::move(request), key_pem, options, deadline);
 }

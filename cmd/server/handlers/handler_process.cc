@@ -15,7 +15,6 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/no_sigpipe.h"
@@ -103,6 +102,7 @@ class Run {
  private:
   // 0, or the error.
   int Start() {
+    if (!stop_.ok()) return EMFILE;
     Pipe in, out, err;
     if (!in.Open() || !out.Open() || !err.Open()) return errno;
     std::vector<std::string> environment;
@@ -260,7 +260,9 @@ class Run {
 
 }  // namespace
 
-StopSignal::StopSignal() : fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) { SOTTO_CHECK(fd_.ok()); }
+void StopSignal::Open() {
+  if (!ok()) fd_ = Descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+}
 
 void StopSignal::Stop() {
   const uint64_t one = 1;

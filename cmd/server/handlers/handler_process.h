@@ -27,9 +27,13 @@ inline constexpr std::string_view kProgramSearchPath =
 // Tells blocked runs to end. Threads: Stop from any.
 class StopSignal {
  public:
-  StopSignal();
+  StopSignal() { Open(); }
   StopSignal(const StopSignal&) = delete;
   StopSignal& operator=(const StopSignal&) = delete;
+  // Tries again to create the descriptor. Call it only before Stop, and not concurrently with it.
+  void Open();
+  // False if the process had no free descriptor. RunProgram then fails.
+  bool ok() const { return fd_.ok(); }
   void Stop();
   int fd() const { return fd_.get(); }  // readable once stopped
 

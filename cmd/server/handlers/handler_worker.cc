@@ -140,6 +140,7 @@ std::optional<HandlerJob> HandlerWorker::Next() {
   changed_.wait(lock, [&] { return stopping_ || first() != jobs_.end(); });
   if (stopping_) return std::nullopt;
   running_ = setup_;
+  running_->stop.Open();
   auto next = first();
   HandlerJob job = std::move(*next);
   next = jobs_.erase(next);

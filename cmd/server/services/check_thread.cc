@@ -11,6 +11,10 @@ namespace sotto {
 CheckThread::CheckThread(Step step, std::unique_ptr<CheckThread> previous)
     : previous_(std::move(previous)) {
   if (previous_ != nullptr) previous_->Stop();
+  if (!stop_.ok()) {
+    has_ended_ = true;
+    return;
+  }
   const absl::Status started = StartThread(&thread_, [this, run = std::move(step)] {
     NameThread("sotto-check");
     previous_.reset();

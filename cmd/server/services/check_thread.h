@@ -27,7 +27,7 @@ class CheckThread {
   CheckThread(const CheckThread&) = delete;
   CheckThread& operator=(const CheckThread&) = delete;
 
-  // False if the system has refused the thread.
+  // False if the system has refused the thread or its descriptor.
   bool started() const { return thread_.joinable(); }
   // Does not wait. Any thread may read the flag and the signal.
   void Stop();

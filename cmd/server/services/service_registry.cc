@@ -670,7 +670,8 @@ void ServiceRegistry::SyncChecks() {
     };
     check.thread = std::make_unique<CheckThread>(step, std::move(check.thread));
     if (!check.thread->started()) {
-      CountResult(service, {ServiceReason::kError, "sottod cannot start a thread for the check"});
+      CountResult(service, {ServiceReason::kError,
+                            "cannot start the check at the limit on threads or open files"});
     }
   }
 }

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <stop_token>
+#include <system_error>
 #include <variant>
 
 #include "cmd/agent/keys/key_reconciler.h"
@@ -11,6 +12,8 @@ namespace sotto {
 
 void KeyThread::Begin(Node* node, const LogSink& log) {
   env_.SetNode(node, log);
+  // Node::Start returns this as a status, like the exception of std::thread below.
+  if (!waker_.ok()) throw std::system_error(std::make_error_code(std::errc::too_many_files_open));
   waker_.Resume();
   // A host that this node meets must be on disk before it can be gone again. On a database server
   // its row does that.

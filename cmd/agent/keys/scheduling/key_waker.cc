@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "gossip/base/check.h"
 #include "store/tables/key_table.h"
 
 namespace sotto {
@@ -16,7 +15,7 @@ constexpr std::chrono::seconds kListenAgain{30};
 
 }  // namespace
 
-KeyWaker::KeyWaker() : fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) { SOTTO_CHECK(fd_.ok()); }
+KeyWaker::KeyWaker() : fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 void KeyWaker::Ring(KeyWake wake) {
   const auto wanted = static_cast<int64_t>(wake);

@@ -34,6 +34,8 @@ class KeyWaker {
   KeyWaker(const KeyWaker&) = delete;
   KeyWaker& operator=(const KeyWaker&) = delete;
 
+  // False if the process had no free descriptor. Do not call Wait then.
+  bool ok() const { return fd_.ok(); }
   void Ring(KeyWake wake);
   // Wait returns at once from now on, until Resume.
   void Stop();
