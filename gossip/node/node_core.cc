@@ -32,6 +32,7 @@ struct ActionRouter {
   void operator()(const SendStreamPing& action) const { parts.dialer.Perform(action); }
   void operator()(const SendStreamQuery& action) const { parts.query_streams.Perform(action); }
   void operator()(const EmitEvent& action) const {
+    parts.context.reporter().NoteMemberEvent(action.event, UnixMillis());
     parts.views.EnqueueProtocolEvent(action.event);
     parts.bus.driver().OnEvent(action.event);
   }

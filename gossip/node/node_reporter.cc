@@ -51,6 +51,19 @@ void NodeReporter::NoteKeySwitch(const ClusterKey& before, const Keyring& ring) 
   }
 }
 
+void NodeReporter::NoteMemberEvent(const Event& event, int64_t unix_ms) {
+  // A mismatch that lasts gets its member declared dead within this time.
+  constexpr int64_t kDetectionMs = 30'000;
+  const bool was_heard = event.kind == EventKind::kJoined || event.kind == EventKind::kReturned ||
+                         event.kind == EventKind::kLeft;
+  if (!was_heard && event.kind != EventKind::kDied) return;
+  for (Refusal& refusal : refusals_) {
+    const std::string& member = refusal.peer_name.empty() ? refusal.peer : refusal.peer_name;
+    if (refusal.code != codes::kKeyMismatch || member != event.member) continue;
+    refusal.is_resolved |= was_heard || unix_ms > refusal.unix_ms + kDetectionMs;
+  }
+}
+
 NodeStats NodeReporter::Snapshot() const {
   NodeStats snapshot = stats_;
   snapshot.refusals.assign(refusal_counts_.begin(), refusal_counts_.end());

@@ -16,6 +16,7 @@
 #include "crypto/keyring.h"
 #include "gossip/base/log.h"
 #include "gossip/node.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 
@@ -37,6 +38,9 @@ class NodeReporter {
   // Marks a key mismatch as resolved once this node has switched to the peer's key, or past it.
   // `before` is the former active key.
   void NoteKeySwitch(const ClusterKey& before, const Keyring& ring);
+  // Marks a member's key mismatches as resolved if the event shows that they no longer separate it
+  // from this node. The mark outlasts the member's row. A lasting split causes new refusals.
+  void NoteMemberEvent(const Event& event, int64_t unix_ms);
 
   // The counters that the parts increment.
   NodeStats& stats() { return stats_; }

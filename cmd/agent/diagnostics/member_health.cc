@@ -368,14 +368,8 @@ std::optional<HealthNote> FindKeySplit(const AgentStatus& status) {
   std::erase_if(latest,
                 [&](const auto& one) { return !DiffersFromPeerKey(*status.view, *one.second); });
   if (latest.empty()) return std::nullopt;
-  // A member that died long after the mismatch had been repaired in between.
-  constexpr int64_t kDetectionMs = 30'000;
   for (const MemberInfo* member : ListedMembers(status)) {
-    const auto found = latest.find(member->name);
-    if (found == latest.end()) continue;
-    const int64_t since_ms = status.unix_ms - (status.now - member->since).millis();
-    if (member->state != MemberState::kDead || since_ms > found->second->unix_ms + kDetectionMs)
-      latest.erase(found);
+    if (member->state != MemberState::kDead) latest.erase(member->name);
   }
   if (latest.empty()) return std::nullopt;
   std::vector<std::string> names;

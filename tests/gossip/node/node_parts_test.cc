@@ -494,6 +494,24 @@ TEST_F(KeyExchangeTest, AMismatchStaysResolvedOnceTheNodeHasReachedThePeersKey) 
   EXPECT_EQ(resolved(), "34");
 }
 
+TEST_F(KeyExchangeTest, AMismatchStaysResolvedOnceItsMemberHasBeenHeardAgain) {
+  NodeReporter& reporter = context_->reporter();
+  const absl::Status mismatch = CodedError(absl::StatusCode::kUnauthenticated, "KEY_MISMATCH", "");
+  const auto resolves = [&](EventKind kind, int64_t after_ms, const char* member = "p3") {
+    reporter.Refuse(mismatch, "10.0.0.3:7950", "p3");
+    reporter.NoteMemberEvent({.kind = kind, .member = member},
+                             reporter.Refusals().back().unix_ms + after_ms);
+    return reporter.Refusals().back().is_resolved;
+  };
+  EXPECT_TRUE(resolves(EventKind::kReturned, 1'000));
+  EXPECT_TRUE(resolves(EventKind::kJoined, 1'000));
+  EXPECT_TRUE(resolves(EventKind::kLeft, 1'000));
+  EXPECT_TRUE(resolves(EventKind::kDied, 120'000));
+  EXPECT_FALSE(resolves(EventKind::kDied, 10'000)) << "the mismatch has caused this death";
+  EXPECT_FALSE(resolves(EventKind::kReaped, 120'000));
+  EXPECT_FALSE(resolves(EventKind::kReturned, 1'000, "p2"));
+}
+
 TEST_F(KeyExchangeTest, OffersOnlyMissingKeysAndNoneWithoutACourier) {
   Preamble has_key;
   has_key.keys = {Id(2)};
