@@ -18,11 +18,31 @@ ChainVerdict LibraryVerdict(X509_STORE_CTX* context) {
           X509_STORE_CTX_get_error_depth(context)};
 }
 
+X509StackView StackOf(const std::vector<X509*>& certificates) {
+  X509StackView stack(sk_X509_new_null());
+  for (X509* x509 : certificates) sk_X509_push(stack.get(), x509);
+  return stack;
+}
+
+// Both libraries take the first issuer that fits. If two roots have signed each other, their cross
+// certificates would lead in a circle.
+std::vector<X509*> RootsFirst(std::span<const CertificateRef> anchors) {
+  std::vector<X509*> ordered;
+  for (const CertificateRef& anchor : anchors) ordered.push_back(anchor->native().x509.get());
+  std::stable_partition(ordered.begin(), ordered.end(), [](X509* x509) {
+    return (X509_get_extension_flags(x509) & EXFLAG_SS) != 0;
+  });
+  return ordered;
+}
+
 }  // namespace
 
 #ifndef OPENSSL_IS_BORINGSSL
 
-ChainVerdict VerifyByRules(X509_STORE_CTX* context, std::span<const CertificateRef>, int64_t) {
+ChainVerdict VerifyByRules(X509_STORE_CTX* context, std::span<const CertificateRef> anchors,
+                           int64_t) {
+  const X509StackView trusted_stack = StackOf(RootsFirst(anchors));
+  X509_STORE_CTX_set0_trusted_stack(context, trusted_stack.get());
   X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context), kSecurityLevel);
   ChainVerdict verdict = LibraryVerdict(context);
   verdict.is_weak = verdict.error == X509_V_ERR_EE_KEY_TOO_SMALL ||
@@ -285,15 +305,16 @@ ChainVerdict CheckMissingRules(STACK_OF(X509) * chain, STACK_OF(X509) * shown) {
   return {};
 }
 
+bool IsValidAt(const X509* x509, int64_t now_unix_s) {
+  return UnixTime(X509_get0_notBefore(x509)).value_or(0) <= now_unix_s &&
+         UnixTime(X509_get0_notAfter(x509)).value_or(0) > now_unix_s;
+}
+
 // Of several certificates for one CA, BoringSSL takes the first. OpenSSL prefers a valid one.
 X509StackView ValidFirst(std::vector<X509*> certificates, int64_t now_unix_s) {
-  std::ranges::stable_partition(certificates, [now_unix_s](const X509* x509) {
-    return UnixTime(X509_get0_notBefore(x509)).value_or(0) <= now_unix_s &&
-           UnixTime(X509_get0_notAfter(x509)).value_or(0) > now_unix_s;
-  });
-  X509StackView stack(sk_X509_new_null());
-  for (X509* x509 : certificates) sk_X509_push(stack.get(), x509);
-  return stack;
+  std::ranges::stable_partition(
+      certificates, [now_unix_s](const X509* x509) { return IsValidAt(x509, now_unix_s); });
+  return StackOf(certificates);
 }
 
 X509StackView ShownIn(X509_STORE_CTX* context, int64_t now_unix_s) {
@@ -313,20 +334,60 @@ bool IsForServers(STACK_OF(X509) * chain) {
   return (NetscapeTypeOf(sk_X509_value(chain, 0), kNetscapeServer) & kNetscapeServer) != 0;
 }
 
-int CheckServerChain(X509_STORE_CTX* context) {
+// The store keeps the certificates alive.
+std::vector<X509*> AnchorsIn(X509_STORE_CTX* context) {
+  STACK_OF(X509_OBJECT)* objects = X509_STORE_get1_objects(X509_STORE_CTX_get0_store(context));
+  std::vector<X509*> anchors;
+  for (size_t i = 0; i < sk_X509_OBJECT_num(objects); ++i) {
+    X509* x509 = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
+    if (x509 != nullptr) anchors.push_back(x509);
+  }
+  sk_X509_OBJECT_pop_free(objects, X509_OBJECT_free);
+  return anchors;
+}
+
+// If the chain lacks an anchor because that is one of `invalid`, its date is the real error.
+int ExplainByDates(int error, STACK_OF(X509) * chain, const std::vector<X509*>& invalid,
+                   int64_t now_unix_s) {
+  if (!IsOneOf(error, {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
+                       X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
+                       X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT})) {
+    return error;
+  }
+  for (X509* anchor : invalid) {
+    for (X509* x509 : chain) {
+      if (X509_cmp(anchor, x509) != 0 && X509_check_issued(anchor, x509) != X509_V_OK) continue;
+      const bool is_early = UnixTime(X509_get0_notBefore(anchor)).value_or(0) > now_unix_s;
+      return is_early ? X509_V_ERR_CERT_NOT_YET_VALID : X509_V_ERR_CERT_HAS_EXPIRED;
+    }
+  }
+  return error;
+}
+
+// BoringSSL extends a chain through all trusted certificates, and then checks the dates of each. So
+// it gets only the valid ones.
+int VerifyServerChain(X509_STORE_CTX* context, int64_t now_unix_s) {
+  std::vector<X509*> valid, invalid;
+  for (X509* x509 : AnchorsIn(context)) {
+    (IsValidAt(x509, now_unix_s) ? valid : invalid).push_back(x509);
+  }
+  const X509StackView trusted_stack = StackOf(valid);
+  const X509StackView shown_stack = ShownIn(context, now_unix_s);
+  X509_STORE_CTX_set0_trusted_stack(context, trusted_stack.get());
+  X509_STORE_CTX_set_chain(context, shown_stack.get());
+  const int error = LibraryVerdict(context).error;
   STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context);
+  if (error != X509_V_OK) return ExplainByDates(error, chain, invalid, now_unix_s);
   if (!IsForServers(chain)) return X509_V_ERR_INVALID_PURPOSE;
   if (const ChainVerdict strength = CheckStrength(chain); strength.is_weak) return strength.error;
-  return CheckMissingRules(chain, ShownIn(context, std::time(nullptr)).get()).error;
+  return CheckMissingRules(chain, shown_stack.get()).error;
 }
 
 }  // namespace
 
 ChainVerdict VerifyByRules(X509_STORE_CTX* context, std::span<const CertificateRef> anchors,
                            int64_t now_unix_s) {
-  std::vector<X509*> trusted;
-  for (const CertificateRef& anchor : anchors) trusted.push_back(anchor->native().x509.get());
-  const X509StackView trusted_stack = ValidFirst(trusted, now_unix_s);
+  const X509StackView trusted_stack = ValidFirst(RootsFirst(anchors), now_unix_s);
   const X509StackView shown_stack = ShownIn(context, now_unix_s);
   X509_STORE_CTX_set0_trusted_stack(context, trusted_stack.get());
   X509_STORE_CTX_set_chain(context, shown_stack.get());
@@ -346,8 +407,7 @@ bool IsReplacedRule(int error) {
 
 void AddChainRules(SSL_CTX* context) {
   const auto verify = [](X509_STORE_CTX* store, void*) {
-    if (X509_verify_cert(store) != 1) return 0;
-    const int error = CheckServerChain(store);
+    const int error = VerifyServerChain(store, std::time(nullptr));
     X509_STORE_CTX_set_error(store, error);
     return error == X509_V_OK ? 1 : 0;
   };

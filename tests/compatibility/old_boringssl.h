@@ -24,4 +24,9 @@ inline int EncodeConstName(const X509_NAME* name, uint8_t** out) {
 }
 #define i2d_X509_NAME EncodeConstName
 
+// The copy of the list only borrows its objects.
+inline void KeepX509Object(X509_OBJECT*) {}
+#define X509_STORE_get1_objects(store) sk_X509_OBJECT_dup(X509_STORE_get0_objects(store))
+#define X509_OBJECT_free KeepX509Object
+
 #endif  // SOTTO_TESTS_COMPATIBILITY_OLD_BORINGSSL_H_

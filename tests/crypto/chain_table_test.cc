@@ -2,6 +2,7 @@
 // they do not depend on the library under test. docs/boringssl.md explains the stricter rows.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <ctime>
 #include <filesystem>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/chain_rules_internal.h"
@@ -118,6 +120,15 @@ class ChainTableTest : public ::testing::Test {
     return Output(absl::StrCat("x509 -new -days 9 -set_serial ", 16 + i, " -subj '", subject, "' ",
                                text.empty() ? "" : "-extfile ext ", signer, " ", link.options),
                   absl::StrCat(i, ".crt"));
+  }
+
+  // The root of `signer`, which was issued last, certifies the name and key of the other root.
+  std::string CrossSign(const ChainCase& signer, const ChainCase& other) {
+    std::ofstream(dir_.File("ext")) << "basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign\n";
+    return Output(
+        absl::StrCat("x509 -new -days 9 -extfile ext -subj '", other.links[0].subject,
+                     "' -force_pubkey ", Key(other, 0), ".pub -CA 0.crt -CAkey ", Key(signer, 0)),
+        "cross.crt");
   }
 
   // The verdict of a TLS client that is set up like an HTTPS check. The server has `one`'s key.
@@ -265,6 +276,37 @@ TEST_F(ChainTableTest, AValidCaIsPreferredToItsExpiredCopy) {
   const std::string root = Issue(renewed, 0), ca = Issue(renewed, 1), leaf = Issue(renewed, 2);
   EXPECT_EQ(Verify(old_root + root, leaf + old_ca + ca), absl::OkStatus());
   EXPECT_EQ(Verify(root + old_root, leaf + ca + old_ca), absl::OkStatus());
+}
+
+TEST_F(ChainTableTest, HttpsChecksPreferAValidCa) {
+  const ChainCase old{"old", {{.options = "-days -1"}, {.options = "-days -1"}, {}}};
+  const ChainCase renewed{"renewed", {{}, {}, {}}};
+  const std::string old_root = Issue(old, 0), old_ca = Issue(old, 1);
+  const std::string root = Issue(renewed, 0), ca = Issue(renewed, 1), leaf = Issue(renewed, 2);
+  EXPECT_EQ(HttpsVerdict(renewed, old_root + root, leaf + ca), X509_V_OK);
+  EXPECT_EQ(HttpsVerdict(renewed, root, leaf + old_ca + ca), X509_V_OK);
+  EXPECT_EQ(HttpsVerdict(renewed, old_ca + ca, leaf), X509_V_OK);
+  EXPECT_EQ(HttpsVerdict(renewed, old_root + ca, leaf), X509_V_OK);
+  EXPECT_EQ(HttpsVerdict(renewed, old_root, leaf + ca), X509_V_ERR_CERT_HAS_EXPIRED);
+  EXPECT_EQ(HttpsVerdict(renewed, root, leaf + old_ca), X509_V_ERR_CERT_HAS_EXPIRED);
+}
+
+TEST_F(ChainTableTest, RootsThatSignedEachOtherWorkInAnyOrder) {
+  for (const char* const new_name : {"/CN=root", "/CN=new root"}) {
+    const Link old_root{.subject = "/CN=root"}, new_root{.key = "P-384", .subject = new_name};
+    const ChainCase under_old{"old", {old_root, {}}}, under_new{"new", {new_root, {}}};
+    std::vector<std::string> bundle = {Issue(under_old, 0)};
+    const std::string old_leaf = Issue(under_old, 1);
+    bundle.push_back(CrossSign(under_old, under_new));
+    bundle.push_back(Issue(under_new, 0));
+    const std::string new_leaf = Issue(under_new, 1);
+    bundle.push_back(CrossSign(under_new, under_old));
+    std::ranges::sort(bundle);
+    do {
+      EXPECT_EQ(Verify(absl::StrJoin(bundle, ""), old_leaf), absl::OkStatus());
+      EXPECT_EQ(Verify(absl::StrJoin(bundle, ""), new_leaf), absl::OkStatus());
+    } while (std::ranges::next_permutation(bundle).found);
+  }
 }
 
 TEST_F(ChainTableTest, TheFirstValidCopyOfAnIntermediateMustBeAbleToSign) {

@@ -68,5 +68,25 @@ TEST_F(CheckTlsSession, ADeadServiceRaisesNoSigpipe) {
   }
 }
 
+TEST(CheckTls, AFailureBeforeTheCertificateDoesNotBlameIt) {
+  const TempDir dir;
+  ServiceCheck settings;
+  settings.tls_ca = dir.File("ca.pem");
+  settings.tls_server_name = "web";
+  std::ofstream(settings.tls_ca) << TestPki().Issue("web").certificate_pem;
+  const auto error_after = [&settings](std::string_view answer) {
+    std::array<int, 2> ends{};
+    EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()), 0);
+    const Descriptor own(ends[0]), service(ends[1]);
+    EXPECT_EQ(send(service.get(), answer.data(), answer.size(), 0), std::ssize(answer));
+    shutdown(service.get(), SHUT_WR);
+    return CheckTls(own.get(), settings, Endpoint()).Handshake().error;
+  };
+  const std::string plain = error_after("HTTP/1.1 400 Bad Request\r\n\r\n");
+  const std::string closed = error_after("");
+  EXPECT_NE(plain, closed);
+  EXPECT_EQ((plain + closed).find("certificate"), std::string::npos) << plain << "; " << closed;
+}
+
 }  // namespace
 }  // namespace sotto
