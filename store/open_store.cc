@@ -10,9 +10,12 @@
 #include <mutex>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/secret_bytes.h"
@@ -41,14 +44,46 @@ size_t CountPemMarkers(std::string_view text) {
   return count;
 }
 
+// Each certificate as plain PEM. Empty if sotto cannot read the text. The libraries still may.
+std::vector<std::string> PlainCertificates(std::string_view pem) {
+  const internal::PemText text(pem);
+  if (!text.status().ok()) return {};
+  std::vector<std::string> certificates;
+  for (const internal::PemBlock& block : text.blocks()) {
+    if (!block.IsCertificate()) continue;
+    const std::string der = internal::DecodePemBlock(block).value_or("");
+    // It converts DER to PEM.
+    const absl::StatusOr<SecretBytes> plain =
+        MeantSecret({reinterpret_cast<const uint8_t*>(der.data()), der.size()}, SecretForm::kPem);
+    if (!plain.ok()) return {};
+    certificates.emplace_back(plain->view().begin(), plain->view().end());
+    if (!certificates.back().starts_with("-----BEGIN CERTIFICATE-----")) return {};
+  }
+  return certificates;
+}
+
+// Whether `saved` has each of `blocks` unchanged, apart from CRLF, and at the start of a line.
+bool HasPlainBlocks(std::string saved, const std::vector<std::string>& blocks) {
+  saved = absl::StrReplaceAll(absl::StrCat("\n", saved, "\n"), {{"\r\n", "\n"}});
+  size_t at = 0;
+  return std::ranges::all_of(blocks, [&](const std::string& block) {
+    at = saved.find("\n" + block, at);
+    return at != saved.npos;
+  });
+}
+
 // The client libraries take a path and read only plain PEM. A variable or any other file gets a
 // copy in memory. They open the path for each connection, so the copy lasts as long as the process.
 absl::StatusOr<std::string> PlainPemPath(const std::string& path) {
   const bool is_file = !IsVariableSource(path);
-  SOTTO_ASSIGN_OR_RETURN(const std::string pem, is_file ? ReadPemFile(path) : ReadPemSource(path));
+  SOTTO_ASSIGN_OR_RETURN(std::string pem, is_file ? ReadPemFile(path) : ReadPemSource(path));
+  const std::vector<std::string> certificates = PlainCertificates(pem);
+  if (!certificates.empty()) pem = absl::StrJoin(certificates, "");
   if (is_file) {
     SOTTO_ASSIGN_OR_RETURN(const std::string saved, ReadPlainFile(path));
-    if (CountPemMarkers(saved) == CountPemMarkers(pem)) return path;
+    if (CountPemMarkers(saved) == CountPemMarkers(pem) && HasPlainBlocks(saved, certificates)) {
+      return path;
+    }
   }
   static std::mutex mutex;
   static auto* const copies = new std::map<std::string, Descriptor>();

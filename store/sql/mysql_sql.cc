@@ -171,6 +171,26 @@ absl::Status FromNumber(unsigned number, const std::string& where, const std::st
                             : absl::StrCat(text, " (MySQL ", number, ")"));
 }
 
+// If TLS is required, Connector/C reports a refusal that replaces the server's greeting as error
+// 2002, and has the server's number only in its text. Returns that number, or nothing.
+std::optional<unsigned> EarlyRefusalIn(std::string_view text) {
+  constexpr std::string_view kMark = "cannot be verified:";
+  const size_t mark = text.find(kMark);
+  if (mark == text.npos) return std::nullopt;
+  const size_t start = std::min(text.find_first_not_of(" \n", mark + kMark.size()), text.size());
+  unsigned number = 0;
+  std::from_chars(text.data() + start, text.data() + text.size(), number);
+  return number;
+}
+
+// Anyone on the path can forge the packet, so only the numbers that a server sends this early keep
+// their meaning.
+absl::Status FromEarlyRefusal(unsigned number, const std::string& where, const std::string& text) {
+  constexpr std::array kEarly = {1040u, 1047u, 1053u, 1129u, 1130u, 3032u};
+  if (std::ranges::count(kEarly, number) > 0) return FromNumber(number, where, text, false);
+  return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, where, text);
+}
+
 SqlValue MysqlValue(const MYSQL_FIELD& field, const char* data, size_t size) {
   if (data == nullptr) return SqlValue();
   const std::string_view text(data, size);
@@ -651,8 +671,11 @@ class MysqlDriver : public SqlDriver {
                                              : "; a token login with mysql_clear_password needs "
                                                "TLS, and a host other than 127.0.0.1 or ::1"));
     }
-    const absl::Status status =
-        FromNumber(number, url_.display, FirstLine(lib_.mysql_error(mysql)), false);
+    const char* const text = lib_.mysql_error(mysql);
+    if (const auto early = EarlyRefusalIn(text); early && number == 2002) {
+      return FromEarlyRefusal(*early, url_.display, FirstLine(text));
+    }
+    const absl::Status status = FromNumber(number, url_.display, FirstLine(text), false);
     return ErrorCode(status) == codes::kDbAuthFailed
                ? internal::WithPasswordDoubt(status, password_)
                : status;

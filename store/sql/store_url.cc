@@ -11,13 +11,16 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
 #include "gossip/base/url_text.h"
 #include "store/files/file_info.h"
+#include "store/sql/store_url_internal.h"
 #include "store/sql/store_url_parameters.h"
 
 namespace sotto {
@@ -122,6 +125,9 @@ class ServerUrl {
       if (!name.has_value()) return Invalid("invalid % escape in the user name");
       out_.user = *name;
       authority.remove_prefix(at + 1);
+    }
+    if (is_mysql_ && authority.starts_with("unix(")) {
+      return Invalid("for a Unix socket, write mysql://user@/database?socket=/path");
     }
     // As Go's driver has it.
     if (is_mysql_ && authority.starts_with("tcp(") && authority.ends_with(')')) {
@@ -377,6 +383,11 @@ std::string SystemCaBundle() {
   return std::string(kSystemAuthorities);
 }
 
+std::string WithoutJsonEscapes(std::string_view url) {
+  return absl::StrReplaceAll(std::string(url),
+                             {{"\\u0026", "&"}, {"\\u003c", "<"}, {"\\u003e", ">"}});
+}
+
 bool MayHidePassword(std::string_view url) {
   if (!TakePrefix(&url, "postgres://") && !TakePrefix(&url, "postgresql://") &&
       !TakePrefix(&url, "mysql://")) {
@@ -386,9 +397,9 @@ bool MayHidePassword(std::string_view url) {
 }
 
 absl::StatusOr<std::string> TakeUrlPassword(std::string* url) {
-  const size_t scheme = url->find("://");
-  if (scheme == url->npos || url->starts_with("sqlite:")) return std::string();
-  const size_t start = scheme + 3;
+  if (!absl::StrContains(*url, "://") || url->starts_with("sqlite:")) return std::string();
+  *url = WithoutJsonEscapes(*url);
+  const size_t start = url->find("://") + 3;
   const size_t at = url->rfind('@', url->find_first_of("/?#", start));
   const size_t colon = url->find(':', start);
   std::string_view encoded;
@@ -443,9 +454,10 @@ absl::StatusOr<StoreUrl> ParseStoreUrl(std::string_view url) {
   for (const Scheme& scheme :
        {Scheme{"postgres://", SqlDialect::kPostgres},
         Scheme{"postgresql://", SqlDialect::kPostgres}, Scheme{"mysql://", SqlDialect::kMysql}}) {
-    std::string_view rest = url;
-    if (!TakePrefix(&rest, scheme.text)) continue;
-    return ServerUrl(url, scheme.text, scheme.dialect).Parse(rest);
+    if (!url.starts_with(scheme.text)) continue;
+    const std::string plain = WithoutJsonEscapes(url);
+    return ServerUrl(plain, scheme.text, scheme.dialect)
+        .Parse(std::string_view(plain).substr(scheme.text.size()));
   }
   if (url.starts_with("env:")) {
     return InvalidUrl(url,
@@ -453,6 +465,9 @@ absl::StatusOr<StoreUrl> ParseStoreUrl(std::string_view url) {
                       "for this command too");
   }
   if (!url.starts_with("sqlite:")) {
+    if (url.find("@tcp(") != url.npos || url.find("@unix(") != url.npos) {
+      return InvalidUrl(url, "a MySQL DataSource needs the prefix mysql://");
+    }
     return InvalidUrl(
         url, "expected sqlite:/path, postgres://user@host/database or mysql://user@host/database");
   }

@@ -11,6 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "gossip/base/text.h"
 #include "store/sql/store_url.h"
+#include "store/sql/store_url_internal.h"
 
 namespace sotto {
 namespace {
@@ -88,7 +89,7 @@ std::string FixServer(const Parts& parts) {
   bool is_good = ParseStoreUrl(url).ok();
   bool had_password = Has(parts.before, ":");
   const std::vector<std::string> parameters =
-      absl::StrSplit(std::string(parts.query), '&', absl::SkipEmpty());
+      absl::StrSplit(WithoutJsonEscapes(parts.query), '&', absl::SkipEmpty());
   // Twice: the place of a Unix socket may stand behind what needs one.
   for (int round = 0; round < 2; ++round) {
     for (const std::string& parameter : parameters) {

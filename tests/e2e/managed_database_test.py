@@ -65,6 +65,40 @@ class MockServerTest(unittest.TestCase):
                                        SOTTO_STORE__CA=ca, PEM=(folder / "right.crt").read_text())
                 self.assertIn(expected, done.stderr)
 
+    def test_a_mysql_refusal_before_tls_keeps_its_meaning(self):
+        for number, code, exit_code in ((1130, "DB_AUTH_FAILED", os.EX_CONFIG),
+                                        (1129, "DB_AUTH_FAILED", os.EX_CONFIG),
+                                        (1040, "DB_TOO_MANY_CLIENTS", 0)):
+            error = b"\xff" + number.to_bytes(2, "little") + b"The mock refuses"
+            packet = len(error).to_bytes(4, "little") + error
+            for query in "", "?ssl-mode=DISABLED":
+                with self.subTest(number=number, query=query), \
+                        login_mock.serving(login_mock.answering(packet)) as port:
+                    done = self.run_sottod(f"mysql://sotto@localhost:{port}/app{query}", "--check")
+                    self.assertIn(code, done.stderr)
+                    self.assertEqual(done.returncode, exit_code, done.stderr)
+
+    def test_the_ca_file_works_in_each_form_that_a_node_accepts(self):
+        folder = pathlib.Path(self.cluster.folder)
+        for name in "right", "other":
+            mysql_token_cases.create_certificate(folder / name)
+        right, other = ((folder / f"{name}.crt").read_text() for name in ("right", "other"))
+        forms = {"empty lines": right.replace("\n", "\n\n"),
+                 "spaces for line ends": right.replace("\n", " "),
+                 "no line ends": right.replace("\n", ""),
+                 "joined files": other.rstrip() + right,
+                 "indented body": right.replace("\n", "\n  ").replace("  -----", "-----"),
+                 "text before the block": "ca: " + right,
+                 "CRLF and a comment": "# ours\r\n" + right.replace("\n", "\r\n")}
+        for form, text in forms.items():
+            (folder / "db-ca").write_bytes(text.encode())
+            with self.subTest(form), \
+                    login_mock.serving(login_mock.MysqlTokenLogin(f"{folder}/right")) as port:
+                done = self.run_sottod(f"mysql://sotto@localhost:{port}/app", "--check",
+                                       SOTTO_STORE__CA=str(folder / "db-ca"))
+                # The mock rejects each login after the handshake.
+                self.assertIn("DB_AUTH_FAILED", done.stderr)
+
     def test_store_ca_is_refused_only_if_no_client_can_read_it(self):
         ca = pathlib.Path(self.cluster.folder) / "db-ca"
         mysql_token_cases.create_certificate(ca)

@@ -223,6 +223,27 @@ TEST(StoreUrl, TakesWhatMattermostAndLibpqHave) {
   EXPECT_FALSE(maria->tls);
 }
 
+TEST(StoreUrl, ReadsADataSourceAsConfigJsonHasIt) {
+  const auto maria = ParseStoreUrl(
+      R"(mysql://mm@tcp(db:3306)/mm?charset=utf8mb4,utf8\u0026readTimeout=30s\u0026ssl-ca=/ca)");
+  SOTTO_ASSERT_OK(maria);
+  EXPECT_EQ(maria->ca_file, "/ca");
+  std::string url = R"(postgres://mm:a\u0026\u003cb@localhost/mm?sslmode=disable\u0026port=7)";
+  EXPECT_THAT(TakeUrlPassword(&url), IsOkAndHolds(Eq("a&<b")));
+  EXPECT_EQ(url, "postgres://mm@localhost/mm?sslmode=disable&port=7");
+  EXPECT_EQ(StoreUrlFix(R"(mysql://mm@db/mm?tls=skip-verify\u0026ssl-ca=/ca)", ""),
+            R"(url = "mysql://mm@db/mm?ssl-ca=/ca")");
+  for (const auto& [text, cause] :
+       {std::pair{"mm:hunter2@tcp(db:3306)/mm", "needs the prefix mysql://"},
+        {"mysql://mm@unix(/run/mysqld.sock)/mm", "?socket=/path"},
+        {R"(mysql://mm@db/mm?charset=utf8\u0026tls=skip-verify)", "does not verify"},
+        {R"(mysql://mm@db/mm?charset=utf8\u0026password=hunter2)", "store.password_file"}}) {
+    const std::string message(ParseStoreUrl(text).status().message());
+    EXPECT_NE(message.find(cause), std::string::npos) << message;
+    EXPECT_EQ(message.find("hunter2"), std::string::npos) << message;
+  }
+}
+
 TEST(StoreUrl, RequireMeansFullVerification) {
   for (const char* text :
        {"postgres://me@db/app?sslmode=require",
