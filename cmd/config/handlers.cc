@@ -11,6 +11,7 @@
 #include <cstring>
 #include <limits>
 #include <memory>
+#include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -73,6 +74,24 @@ absl::Status CheckProgramFolder(const std::string& folder, std::optional<uid_t> 
                    info.st_uid, ", mode ", ModeText(info.st_mode), ")"));
 }
 
+// The triggers that mean the same as a serf event, in quotes. Empty for any other name.
+std::string SerfEquivalents(std::string_view trigger) {
+  constexpr std::pair<std::string_view, std::string_view> kEquivalents[] = {
+      {"member-join", R"("member_joined" and "member_returned")"},
+      {"member-leave", R"("member_left" and "member_forgotten")"},
+      {"member-failed", R"("member_died")"},
+      {"member-update", R"("member_updated")"},
+      {"member-reap", R"("member_reaped")"},
+      {"user", R"("user_event")"}};
+  if (trigger.starts_with("user:")) return R"("user_event:NAME")";
+  std::string name(trigger);
+  std::ranges::replace(name, '_', '-');
+  for (const auto& [serf, own] : kEquivalents) {
+    if (name == serf) return std::string(own);
+  }
+  return "";
+}
+
 }  // namespace
 
 absl::Status CheckTrigger(std::string_view trigger) {
@@ -98,7 +117,9 @@ absl::Status CheckTrigger(std::string_view trigger) {
   }
   const std::string shown(trigger.substr(0, kTriggerBytesMax));
   std::string message = absl::StrCat("unknown event \"", absl::Utf8SafeCHexEscape(shown), "\"");
-  if (best.empty()) {
+  if (const std::string equivalents = SerfEquivalents(trigger); !equivalents.empty()) {
+    absl::StrAppend(&message, "; for this serf event, use ", equivalents);
+  } else if (best.empty()) {
     absl::StrAppend(
         &message,
         "; expected an event such as \"member_died\", \"user_event:NAME\", \"query:NAME\"");
