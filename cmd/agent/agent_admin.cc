@@ -34,6 +34,7 @@
 #include "gossip/base/bytes.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
@@ -67,6 +68,18 @@ HealthNote DiscoveryNote(const absl::Status& status, const AgentConfig& config) 
                             : "");
 }
 
+HealthNote UnreachedNote(const std::vector<std::string>& addresses, const NodeView& view) {
+  for (const std::string& address : addresses) {
+    const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(address);
+    if (!endpoint.ok()) continue;
+    if (std::ranges::count(view.advertised, *endpoint) + std::ranges::count(view.bound, *endpoint) >
+        0) {
+      return findings::kReplicaHasOwnAddress.Note(address);
+    }
+  }
+  return findings::kReplicasUnreached.Note(NameList(addresses));
+}
+
 // Discovery's findings are skipped while the database is down.
 std::vector<HealthNote> ServiceNotes(const AgentParts& parts, AgentStatus* out) {
   std::vector<HealthNote> notes;
@@ -75,7 +88,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, AgentStatus* out) 
     if (!status.ok()) notes.push_back(DiscoveryNote(status, parts.config));
     out->wrapped_errors[codes::kDiscoveryFailed] = ErrorCode(status);
     const std::vector<std::string> addresses = parts.discovery->UnreachableReplicas();
-    if (!addresses.empty()) notes.push_back(findings::kReplicasUnreached.Note(NameList(addresses)));
+    if (!addresses.empty()) notes.push_back(UnreachedNote(addresses, *parts.env->View()));
   }
   parts.eviction_guard->AddNotes(&notes);
   if (parts.leases) {

@@ -377,6 +377,15 @@ class ReplicasTest(unittest.TestCase):
         self.meet(0, 1)
         self.sotto(0, "wait", "--healthy")
 
+    def test_replicas_with_one_address_name_the_setting(self):
+        self.variables = {"SOTTO_GOSSIP__ADVERTISE": f"{self.network.ip(0)}:7950"}
+        self.launch(0, 2)
+        self.sotto(0, "wait", "--ready")
+        wait_for("the warning", lambda: "CONTACTS_UNREACHED" in self.codes(0))
+        status = " ".join(self.attempt(0, "./sotto", "status").stdout.split())
+        self.assertIn("this node's own address", status)
+        self.assertIn("gossip.bind", status)
+
     def test_a_sole_replica_becomes_ready_and_retires_old_keys(self):
         self.launch(0, 1)
         self.meet(0, 1)

@@ -19,6 +19,7 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/retry.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
@@ -98,6 +99,13 @@ bool IsFinal(const InviteToken& token, const absl::Status& status) {
   return !IsRetryable(status, RetryWithin::kCommand);
 }
 
+bool IsOnThisHost(const Endpoint& address) {
+  return IsLoopback(address) ||
+         std::ranges::any_of(
+             ListInterfaces().value_or(std::vector<InterfaceEntry>()),
+             [&](const InterfaceEntry& one) { return one.ip && one.ip->ip == address.ip; });
+}
+
 // The result of trying each address once.
 struct Round {
   std::optional<absl::StatusOr<Joined>> outcome;  // set: there is nothing more to try
@@ -105,6 +113,7 @@ struct Round {
   bool is_unanswered = false;
   absl::Status refusal;  // by one host, which another host might not repeat
   std::string failures;
+  size_t own_addresses = 0;  // those that lead to this host, where no inviting node listens
 };
 
 Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& token,
@@ -120,6 +129,7 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
     std::string why;
     const int fd =
         internal::Dial(addresses[i], now + (end - now) / static_cast<int>(left), &joined.own, &why);
+    bool is_inviter_absent = fd < 0;
     if (fd >= 0) {
       const auto deadline =
           now + (end - now) / static_cast<int>(std::min(left, kTokenAddressesMax));
@@ -138,10 +148,15 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
         if (is_refusal) round.refusal = status;
         round.is_unanswered |= !is_refusal || is_not_synced;
       }
+      is_inviter_absent = ErrorCode(status) == codes::kGuestWrongHost;
       why = std::string(status.message());
       if (ErrorCode(status) == codes::kGuestCut) {
         why += " (that host is not an issuer, does not know the token, or is busy)";
       }
+    }
+    if (is_inviter_absent && IsOnThisHost(addresses[i])) {
+      ++round.own_addresses;
+      why += " (this host's own address)";
     }
     absl::StrAppend(&round.failures, round.failures.empty() ? "" : "; ", ToString(addresses[i]),
                     ": ", why);
@@ -189,9 +204,18 @@ absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& na
   }
   if (!round.refusal.ok()) return round.refusal;
   const bool has_both = !unresolved.empty() && !round.failures.empty();
-  return CodedError(absl::StatusCode::kUnavailable, codes::kJoinUnreachable,
-                    absl::StrCat("cannot reach the inviting host at ", unresolved,
-                                 has_both ? "; " : "", round.failures));
+  std::string message = absl::StrCat("cannot reach the inviting host at ", unresolved,
+                                     has_both ? "; " : "", round.failures);
+  if (round.own_addresses > 0) {
+    message +=
+        ". If the inviting node runs on another host, set gossip.bind there to an address that "
+        "only that host has, restart it, and create a new token";
+  }
+  // The usual advice is about the firewall, which no dial has passed then.
+  const bool has_only_own = unresolved.empty() && round.own_addresses == addresses.size();
+  const auto make = has_only_own ? AdvisedError : CodedError;
+  if (has_only_own) message += ". If it runs on this host, start it";
+  return make(absl::StatusCode::kUnavailable, codes::kJoinUnreachable, message);
 }
 
 }  // namespace sotto

@@ -172,6 +172,10 @@ inline constexpr auto kReplicasUnreached = Case<1>(
     kContactsUnreachedKind,
     "the database lists running replicas that this node cannot reach: $0. Check that the network "
     "allows UDP and TCP to those addresses, and that all replicas trust the same CAs");
+inline constexpr auto kReplicaHasOwnAddress = Case<1>(
+    kContactsUnreachedKind,
+    "the database lists another running replica at $0, which is this node's own address. On each "
+    "replica, set gossip.bind or gossip.advertise to an address that only its host has");
 inline constexpr auto kSeedsAwaited = Case<0>(kContactsUnreachedKind,
                                               "this node has not reached another member since it "
                                               "started; it keeps retrying its seed addresses")

@@ -26,6 +26,7 @@
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/guest_channel.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/error_details.h"
 #include "store/files/file_rules.h"
 #include "tests/cmd/agent/enroll/join_fixture.h"
 #include "tests/crypto/free_guest.h"
@@ -152,6 +153,16 @@ TEST_F(JoinTest, AHostWithTheWrongKeyReceivesNoRequest) {
     }
   }
   EXPECT_TRUE(HasAdmitted("gw-2"));
+}
+
+TEST_F(JoinTest, AHostThatDialsItselfNamesTheSetting) {
+  InviteToken token = Invite();
+  token.addresses = {Listener().endpoint()};
+  const absl::Status refused = AskToJoin(token, "gw-2", NewKey(), milliseconds(300)).status();
+  EXPECT_THAT(refused, HasCode("JOIN_UNREACHABLE"));
+  EXPECT_THAT(std::string(refused.message()), HasSubstr("this host's own address"));
+  EXPECT_THAT(std::string(refused.message()), HasSubstr("gossip.bind"));
+  EXPECT_TRUE(HasOwnAdvice(refused)) << "the usual advice is about the firewall";
 }
 
 TEST_F(JoinTest, TheErrorListsEveryUnreachableAddress) {
