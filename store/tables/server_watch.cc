@@ -72,8 +72,9 @@ struct ServerWatch::Server {
 
   ServerPlace place;
   std::string own_epoch;
-  // The watch's mutex guards these five.
+  // The watch's mutex guards these six.
   Answer answer = Answer::kNone;
+  std::string identity{};  // with kOwn
   bool is_asked = false;
   bool has_failed = false;  // the last question got no answer
   SqlTime next_question{};
@@ -114,14 +115,15 @@ std::vector<std::string> ServerWatch::ListConflicting() const {
   const MutexLock lock(mutex_);
   std::vector<std::string> writable;
   bool has_other = false;
+  std::set<std::string_view> own;  // a clone can have the same epoch
   for (const std::shared_ptr<Server>& server : servers_) {
     const bool is_other = server->answer == Server::Answer::kOtherWritable;
-    if (is_other || server->answer == Server::Answer::kOwn) {
-      writable.push_back(ServerPlaceText(server->place));
-    }
+    const bool is_own = server->answer == Server::Answer::kOwn;
+    if (is_other || is_own) writable.push_back(ServerPlaceText(server->place));
+    if (is_own) own.insert(server->identity);
     has_other |= is_other;
   }
-  return has_other ? writable : std::vector<std::string>();
+  return has_other || own.size() > 1 ? writable : std::vector<std::string>();
 }
 
 void ServerWatch::Disconnect() {
@@ -211,7 +213,10 @@ void ServerWatch::Ask(Server& server) {
                        ? std::min(2 * server.retry, kRejectingServerRetryMax)
                        : kSilentServerRetry;
     if (answer == Answer::kSilent) server.next_question = now + server.retry;
-    if (answer == Answer::kOwn) server.next_question = now + kServerReconnectInterval;
+    if (answer == Answer::kOwn) {
+      server.identity = *identity;
+      server.next_question = now + kServerReconnectInterval;
+    }
     EndRoundIfAnswered();
   }
   on_answer_();
