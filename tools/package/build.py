@@ -85,6 +85,13 @@ def entries_of_library(bin_folder: str) -> list[prefix.Entry]:
     return list(found.values())
 
 
+def monitoring_entries() -> list[prefix.Entry]:
+    """Returns the alert rules and the dashboard, which an embedded node needs too."""
+    folder = os.path.join(ROOT, "cmd/sottod/monitoring")
+    return [prefix.Entry(f"share/sotto/monitoring/{name}", read(os.path.join(folder, name)))
+            for name in sorted(os.listdir(folder))]
+
+
 def program_entries(bin_folder: str) -> list[prefix.Entry]:
     return [prefix.Entry(place, read(os.path.join(bin_folder, built)), 0o755)
             for place, _, built in PROGRAMS]

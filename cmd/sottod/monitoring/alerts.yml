@@ -59,6 +59,15 @@ groups:
           unless on (cluster, exported_cluster, subject) target:member:scraped)
           or label_join(sotto_member_state{state="dead"}, "subject", "", "member") * on (job, instance)
           group_left (cluster, exported_cluster) target:finding:causes{code="MEMBER_DEAD", subject="many members"})
+      # A dead replica leaves the list after a minute, so it counts for 4 minutes more.
+      # The offset exempts a host that an operator forgets after a long outage.
+      - record: cluster:member:lost
+        expr: >-
+          cluster:member:dead or group by (job, cluster, exported_cluster, subject) (
+          label_join(last_over_time(sotto_member_state{state="dead"}[4m]) == 1
+          unless sotto_member_state{state="dead"} unless sotto_member_state{state="dead"} offset 7m == 1,
+          "subject", "", "member") * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info
+          unless on (cluster, exported_cluster, subject) target:member:scraped)
       # A flapping node sees all others flap, so half of the scraped nodes must agree.
       # With only two nodes, both can get the alert.
       - record: cluster:member:flapping
@@ -73,25 +82,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped"
-          description: "sottod is down on that host, or Prometheus cannot reach the address in http.bind."
+          description: "The node is down, or Prometheus cannot reach the address in http.bind."
 
       - alert: SottoKeepsRestarting
         expr: changes(sotto_start_time_seconds[30m]) > 3
         labels: {severity: warning}
         annotations:
-          summary: "sottod on {{ $labels.instance }} has restarted at least {{ $value }} times in 30 minutes"
-          description: "Run `journalctl -u sottod` on that host, or read the container's previous log, to see why."
+          summary: "The node on {{ $labels.instance }} has restarted at least {{ $value }} times in 30 minutes"
+          description: "Read the log of its service, or the container's previous log, to see why."
 
       # These two take the member's own target labels, if they are known.
       - alert: SottoMemberDead
         expr: >-
-          target:member:known and on (cluster, exported_cluster, subject) cluster:member:dead
-          or on (cluster, exported_cluster, subject) cluster:member:dead
+          target:member:known and on (cluster, exported_cluster, subject) cluster:member:lost
+          or on (cluster, exported_cluster, subject) cluster:member:lost
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "Cluster {{ or $labels.exported_cluster $labels.cluster }} has lost {{ $labels.subject }}"
-          description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
+          description: "The member stopped answering and did not leave. Read its log. A replica drops off the list by itself, and `sotto forget` removes a host that is permanently lost."
 
       - alert: SottoMemberFlapping
         expr: >-
@@ -196,7 +205,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Run `sotto certs ls` on that host to find the certificate. docs/certificates.md explains how to renew it without a restart."
+          description: "Run `sotto status` on that host. It names the certificate, and says how to renew it."
 
       - alert: SottoRevocationListEnds
         expr: >-
@@ -229,7 +238,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.subject }} cannot use the database"
-          description: "The cluster keeps working with its current keys, but key rotation is paused."
+          description: "The node keeps its current keys, but cannot rotate them. Locks from the database stop there, and so do their jobs. New replicas cannot join without the database. Run `sotto status`."
 
       # A cut-off node has its own alert, so it counts only if no scraped node can get a lock.
       - alert: SottoLocksStopped
@@ -244,7 +253,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Locks have stopped in cluster {{ or $labels.exported_cluster $labels.cluster }}"
-          description: "The voters have no majority, or the database cannot grant locks. Run `sotto lock voters` to see why."
+          description: "The voters have no majority, or the database cannot grant locks. Run `sotto status` to see why."
 
       # A scheduled job's lock is normally free. Add other locks that must always have a holder.
       - alert: SottoLockHasNoHolder
@@ -257,7 +266,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No host holds lock {{ $labels.lock }}"
-          description: "Run `sotto lock voters` and `systemctl status sotto-vip@*` on the hosts that compete for it."
+          description: "Run `sotto status` on the hosts that compete for it. For a virtual IP address, also run `systemctl status sotto-vip@*`."
 
       - alert: SottoLockKeepsExpiring
         expr: >-

@@ -54,14 +54,34 @@ tests:
           - exp_labels: {severity: warning, job: sotto, instance: b}
             exp_annotations:
               summary: "b cannot be scraped"
-              description: "sottod is down on that host, or Prometheus cannot reach the address in http.bind."
+              description: "The node is down, or Prometheus cannot reach the address in http.bind."
       - eval_time: 9m
         alertname: SottoMemberDead
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, cluster: edge, subject: b}
             exp_annotations:
               summary: "Cluster edge has lost b"
-              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
+              description: "The member stopped answering and did not leave. Read its log. A replica drops off the list by itself, and `sotto forget` removes a host that is permanently lost."
+
+  - name: b is a replica that crashes, c is a host that returns, and d is forgotten after a long time
+    interval: 30s
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "_x20 1 1 stale"}
+      - {series: 'sotto_member_state{job="sotto", instance="a", member="b", state="dead"}', values: "0x19 1 1 stale"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "_x20 1 1 stale"}
+      - {series: 'sotto_member_state{job="sotto", instance="a", member="c", state="dead"}', values: "0x19 1 1 0x18"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="d", level="yellow"}', values: "1x21 stale"}
+      - {series: 'sotto_member_state{job="sotto", instance="a", member="d", state="dead"}', values: "1x21 stale"}
+    alert_rule_test:
+      - eval_time: 13m
+        alertname: SottoMemberDead
+        exp_alerts:
+          - exp_labels: {severity: warning, job: sotto, cluster: edge, subject: b}
+            exp_annotations:
+              summary: "Cluster edge has lost b"
+              description: "The member stopped answering and did not leave. Read its log. A replica drops off the list by itself, and `sotto forget` removes a host that is permanently lost."
+      - {eval_time: 16m, alertname: SottoMemberDead, exp_alerts: []}
 
   - name: one node of three stays alone, and only its own cluster says so
     interval: 1m
@@ -133,7 +153,7 @@ tests:
           - exp_labels: {severity: critical, job: sotto, instance: a, cert: node}
             exp_annotations:
               summary: "A certificate on a expires in 1d 0h 0m 0s"
-              description: "Run `sotto certs ls` on that host to find the certificate. docs/certificates.md explains how to renew it without a restart."
+              description: "Run `sotto status` on that host. It names the certificate, and says how to renew it."
       - eval_time: 0m
         alertname: SottoRevocationListEnds
         exp_alerts:
@@ -147,7 +167,7 @@ tests:
           - exp_labels: {severity: warning, job: sotto, instance: a, cluster: edge, subject: a}
             exp_annotations:
               summary: "a cannot use the database"
-              description: "The cluster keeps working with its current keys, but key rotation is paused."
+              description: "The node keeps its current keys, but cannot rotate them. Locks from the database stop there, and so do their jobs. New replicas cannot join without the database. Run `sotto status`."
 
   - name: a node that stays behind a change of the key
     interval: 1m
@@ -210,7 +230,7 @@ tests:
           - exp_labels: {severity: warning, job: sotto, cluster: prod, exported_cluster: core, subject: c}
             exp_annotations:
               summary: "Cluster core has lost c"
-              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
+              description: "The member stopped answering and did not leave. Read its log. A replica drops off the list by itself, and `sotto forget` removes a host that is permanently lost."
 
   - name: an address loses its holder, and a job's lock starts to expire
     interval: 1m
@@ -228,7 +248,7 @@ tests:
           - exp_labels: {severity: critical, cluster: edge, lock: vip-web}
             exp_annotations:
               summary: "No host holds lock vip-web"
-              description: "Run `sotto lock voters` and `systemctl status sotto-vip@*` on the hosts that compete for it."
+              description: "Run `sotto status` on the hosts that compete for it. For a virtual IP address, also run `systemctl status sotto-vip@*`."
       - eval_time: 20m
         alertname: SottoLockKeepsExpiring
         exp_alerts:
@@ -459,7 +479,7 @@ tests:
           - exp_labels: {severity: critical, cluster: edge}
             exp_annotations:
               summary: "Locks have stopped in cluster edge"
-              description: "The voters have no majority, or the database cannot grant locks. Run `sotto lock voters` to see why."
+              description: "The voters have no majority, or the database cannot grant locks. Run `sotto status` to see why."
 
   - name: a flapping host neither alerts nor delays another host's alert
     interval: 1m
@@ -643,8 +663,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, instance: fast}
             exp_annotations:
-              summary: "sottod on fast has restarted at least 4 times in 30 minutes"
-              description: "Run `journalctl -u sottod` on that host, or read the container's previous log, to see why."
+              summary: "The node on fast has restarted at least 4 times in 30 minutes"
+              description: "Read the log of its service, or the container's previous log, to see why."
 
   - name: three planned restarts raise no alert
     interval: 1m
