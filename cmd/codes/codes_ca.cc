@@ -61,7 +61,7 @@ constexpr CodeInfo kCaPages[] = {
      "have unsafe permissions, or belong to a CA that is no longer trusted.",
      "Fix the permissions, or run sotto issuer add NAME on another issuer. If this node should no "
      "longer be an issuer, delete the directory"},
-    {"REJOIN_UNFINISHED", "sottod does not start, because a rejoin of this host did not finish.",
+    {"REJOIN_UNFINISHED", "The node does not start, because a rejoin of this host did not finish.",
      "sotto join was interrupted while it replaced the certificate and the keys, so they may not "
      "belong together.",
      "Run the same sotto join command again. If its token has expired, run sotto invite NAME on an "

@@ -15,16 +15,16 @@ constexpr CodeInfo kDaemonPages[] = {
      "admin.socket is in a shared directory such as /tmp, or another user created the directory.",
      "Give the socket a private directory: `install -d -m 0700 -o sotto /run/sotto`."},
     {"ADMIN_FOLDER_UNUSABLE",
-     "sottod cannot create, open or set the group of the directory of the admin socket.",
+     "The node cannot create, open or set the group of the directory of the admin socket.",
      "The parent directory is missing or not writable, or the path is a symbolic link. If "
-     "admin.group is set, the user that runs sottod must be a member of that group.",
-     "If admin.group is set, add sottod's user to that group with `usermod -aG GROUP USER`. If "
+     "admin.group is set, the user that runs the node must be a member of that group.",
+     "If admin.group is set, add the node's user to that group with `usermod -aG GROUP USER`. If "
      "the directory is missing, create it: `install -d -m 0700 -o sotto /run/sotto`."},
     {"ADMIN_GROUP_SHUT_OUT", "Users in admin.group cannot access the admin socket.",
-     "The user that runs sottod is not a member of the group, or the group cannot enter the "
+     "The user that runs the node is not a member of the group, or the group cannot enter the "
      "directory that contains the socket.",
-     "Add sottod's user to the group with `usermod -aG GROUP USER`. Give the group execute "
-     "permission on the directory, or let sottod create the directory."},
+     "Add the node's user to the group with `usermod -aG GROUP USER`. Give the group execute "
+     "permission on the directory, or let the node create the directory."},
     {"ADMIN_GROUP_UNKNOWN", "The group named in admin.group does not exist on this host.",
      "The name is misspelled, or the group has not been created.",
      "Correct admin.group, or create the group: `groupadd --system GROUP`."},
@@ -41,14 +41,14 @@ constexpr CodeInfo kDaemonPages[] = {
     {"APP_SOCKET_CLOSED", "Applications cannot use this node.",
      "admin.app_socket could not be created or was deleted, or the group in admin.app_group cannot "
      "access it.",
-     "Create the group, and add sottod's user to it. Put admin.app_socket in a separate directory "
-     "owned by sottod's user. Then restart the node."},
-    {"ADMIN_SOCKET_UNUSABLE", "sottod cannot create the admin socket.",
+     "Create the group, and add the node's user to it. Put admin.app_socket in a separate "
+     "directory owned by the node's user. Then restart the node."},
+    {"ADMIN_SOCKET_UNUSABLE", "The node cannot create the admin socket.",
      "A file that is not a socket exists at that path, or the directory is not writable.",
      "Check the directory with `ls -l /run/sotto`. Remove the conflicting file, or change "
      "admin.socket."},
     {"API_BAD_ANSWER", "The response on the admin socket is not a valid sotto API response.",
-     "Another program is listening on the socket, or the versions of sotto and sottod are "
+     "Another program is listening on the socket, or the versions of sotto and the node are "
      "incompatible.",
      "Check the --target path, and compare the versions with `sotto version`."},
     {"API_BAD_REQUEST", "A request to the admin API is malformed.",
@@ -59,7 +59,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "The admin API is at or near its limit of connections, event streams or running commands.",
      "Clients are keeping connections open, or many commands are waiting for their timeout. "
      "A call to finish publishing also gets this code while a publisher is open.",
-     "Retry in a moment. If it lasts, list the clients of sottod's sockets with `ss -xp`."},
+     "Retry in a moment. If it lasts, list the clients of the node's sockets with `ss -xp`."},
     {"API_METHOD", "The API endpoint does not support this HTTP method.",
      "The client sent GET to an endpoint that needs POST, or the reverse.",
      "Look up the endpoint's method in docs/reference/api.md."},
@@ -94,7 +94,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "Only files whose names end in .toml are read. Windows editors can add a hidden second "
      "extension.",
      "Rename the file so that it ends in .toml, or move it out of conf.d."},
-    {"CONFIG_INVALID", "The configuration has errors, so sottod did not start.",
+    {"CONFIG_INVALID", "The configuration has errors, so the node did not start.",
      "At least one setting is invalid, or refers to a file or address that cannot be used.",
      "Run `sotto config check` to list each error with its file and line."},
     {"CONFIG_MISSING", "A required setting is missing.",
@@ -123,26 +123,26 @@ constexpr CodeInfo kDaemonPages[] = {
      "This node has not reached any seed node in gossip.join since it started, or a replica cannot "
      "reach other running replicas.",
      "The seed nodes are not running yet, their addresses are wrong, or a firewall blocks the "
-     "port. sottod keeps retrying, and this warning clears when one responds.",
+     "port. The node keeps retrying, and this warning clears when one responds.",
      "Check gossip.join, and test each address with `nc -vz HOST 7950`. To try another member, run "
      "`sotto join HOST:7950`."},
     {"DAEMON_FORBIDDEN", "This user does not have permission to open the admin socket.",
-     "Only root, the user that runs sottod and the members of admin.group have access.",
+     "Only root, the user that runs the node and the members of admin.group have access.",
      "Run the command as the daemon's user, for example `sudo -u sotto sotto status`, or add your "
      "user to admin.group. For an application, add its user to the group sotto-app."},
-    {"DAEMON_GONE", "sottod closed the connection before it finished responding.",
-     "sottod stopped or restarted during the request.",
-     "Retry the command. Check why sottod stopped with `journalctl -u sottod -n 20`."},
-    {"DAEMON_TIMEOUT", "sottod accepted the connection but did not respond in time.",
+    {"DAEMON_GONE", "The node closed the connection before it finished responding.",
+     "The node stopped or restarted during the request.",
+     "Retry the command. Check why the node stopped with `journalctl -u sottod -n 20`."},
+    {"DAEMON_TIMEOUT", "The node accepted the connection but did not respond in time.",
      "The process is suspended, overloaded or hung, or --timeout is too short.",
      "Retry with a longer timeout, for example `sotto --timeout 30s status`. Read the node's log. "
      "For sottod under systemd, run `journalctl -u sottod -n 20`."},
-    {"DAEMON_UNREACHABLE", "sotto cannot connect to sottod on the admin socket.",
-     "sottod is not running, or it uses a different admin.socket.",
+    {"DAEMON_UNREACHABLE", "sotto cannot connect to the node on the admin socket.",
+     "The node is not running, or it uses a different admin.socket.",
      "Check `systemctl status sottod`. To select a socket, use `sotto --target "
      "unix:/run/sotto/admin.sock status`. On a new host, run `sotto init` or `sotto join` first."},
     {"DEADLINE_EXCEEDED", "The command timed out.",
-     "sottod is busy or is waiting for other members.",
+     "The node is busy or is waiting for other members.",
      "Check `sotto status`, then retry with a longer --timeout."},
     {"DEMO_NO_SOTTOD", "The demo cannot find the sottod program.",
      "sottod is neither in the same directory as sotto nor in PATH.",
@@ -199,7 +199,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "Too few members were reachable. Some members may show this node as dead instead of left.",
      "Check the node's state by running `sotto members` on another node."},
     {"LEFT", "This node has left the cluster.",
-     "`sotto leave` was run, or sottod is shutting down.",
+     "`sotto leave` was run, or the node is shutting down.",
      "To rejoin, start sottod again: `systemctl start sottod`."},
     {"LOCKED_OUT", "This node does not have the cluster's current key.",
      "The key was replaced while this node was unreachable, for example by `sotto keys rotate "
@@ -207,19 +207,19 @@ constexpr CodeInfo kDaemonPages[] = {
      "If the node cannot read its shared database, repair that, and do not rejoin. "
      "Under `sotto run` with a valid member secret, the node rejoins by itself. Otherwise run "
      "`sotto invite NAME` on an issuer, and `sotto join TOKEN` on this node."},
-    {"LOG_LINES_LOST", "sottod dropped some log lines.",
-     "The reader of its log output is not keeping up, or the disk that holds log.file is full. "
-     "sottod logs the number of dropped lines when it can write again.",
+    {"LOG_LINES_LOST", "The node dropped some log lines.",
+     "The reader of its log output is not keeping up, or the disk that holds log.file is full. The "
+     "node logs the number of dropped lines when it can write again.",
      "Check free space with `df -h`. `ls -l /proc/PID/fd/2` shows where standard error goes, and "
      "`sotto status` shows the PID."},
-    {"LOG_UNWRITABLE", "sottod cannot open the log file for writing.",
-     "log.file is a directory, or sottod may not write there. The packaged systemd unit makes "
+    {"LOG_UNWRITABLE", "The node cannot open the log file for writing.",
+     "log.file is a directory, or the node may not write there. The packaged systemd unit makes "
      "most of the file system read-only.",
      "Use a file in /var/log/sotto, which the package creates. Another directory must be writable "
-     "for sottod's user, and needs ReadWritePaths= in a drop-in of the unit. To log to standard "
+     "for the node's user, and needs ReadWritePaths= in a drop-in of the unit. To log to standard "
      "error, unset log.file."},
     {"MEMBER_DEAD", "A member has stopped answering.",
-     "Its host or its sottod is down, or the network is partitioned. This does not affect the "
+     "Its host or its process is down, or the network is partitioned. This does not affect the "
      "other members' health.",
      "Start the node there. `sotto members show NAME` shows what the others observed. Remove a "
      "host that is gone for good with `sotto forget NAME`."},
@@ -242,19 +242,19 @@ constexpr CodeInfo kDaemonPages[] = {
      "reports this, or stop the other one and restart this one. If both must run, give each its "
      "own "
      "node.name and certificate."},
-    {"NODE_UNRESPONSIVE", "The gossip thread of sottod is not responding.",
-     "The host is overloaded, or sottod has a bug.",
+    {"NODE_UNRESPONSIVE", "The gossip thread of the node is not responding.",
+     "The host is overloaded, or sotto has a bug.",
      "Check the load with `uptime`. If it is normal, report a bug and restart the node. For sottod "
      "under systemd, run `systemctl restart sottod`."},
     {"NOT_ANNOUNCED", "This node has not announced itself to the cluster yet.",
-     "No seed node is reachable, another process uses this node's name, or sottod cannot write "
+     "No seed node is reachable, another process uses this node's name, or the node cannot write "
      "its state file.",
      "Check the other warnings in `sotto status`, and check the addresses in gossip.join."},
     {"NOT_CONFIRMED", "The command was cancelled and made no changes.",
      "The confirmation prompt was not answered with y.",
      "Run the command again and answer y, or add --yes."},
     {"NOT_PERMITTED", "This user or host is not allowed to make this request.",
-     "Only root, the user that runs sottod and the members of admin.group can use the API. Some "
+     "Only root, the user that runs the node and the members of admin.group can use the API. Some "
      "commands are not available to admin.group, and the view socket is read-only. The application "
      "socket serves reads, state, topics, locks and a user's own service instances. A host of a "
      "limited group may use only what `sotto invite --rules` lists.",
@@ -265,7 +265,7 @@ constexpr CodeInfo kDaemonPages[] = {
     {"OUTPUT_FAILED", "sotto could not write its output.",
      "The disk is full, or the program reading the pipe has exited.",
      "Check free space with `df -h .`, then retry."},
-    {"PAUSED", "The sottod process did not run for a while.",
+    {"PAUSED", "The node's process did not run for a while.",
      "The host was suspended, swapping or short of CPU, or a debugger stopped the process. Probes "
      "that timed out during the pause are ignored.",
      "Check the load with `uptime` and the kernel log with `journalctl -k -n 50`."},
@@ -277,13 +277,13 @@ constexpr CodeInfo kDaemonPages[] = {
     {"PROCESS_START_FAILED", "A child process or a thread could not be started.",
      "The program is missing or not executable, or the process limit was reached.",
      "Check the program's path and permissions, and check the process limit with `ulimit -u`."},
-    {"RELOAD_FAILED", "The reload failed, and sottod keeps its previous configuration.",
+    {"RELOAD_FAILED", "The reload failed, and the node keeps its previous configuration.",
      "The new configuration or a certificate is invalid.",
      "Run `sotto config check`, fix the errors, and reload again."},
-    {"RESTART_NEEDED", "The configuration has changes that sottod has not applied.",
-     "The last reload found changed settings that take effect only when sottod starts.",
+    {"RESTART_NEEDED", "The configuration has changes that the node has not applied.",
+     "The last reload found changed settings that take effect only when the node starts.",
      "Run `sotto config check`, then `systemctl restart sottod`. Or undo the changes and reload."},
-    {"SENDS_REFUSED", "This host's kernel is rejecting outgoing UDP packets from sottod.",
+    {"SENDS_REFUSED", "This host's kernel is rejecting outgoing UDP packets from the node.",
      "An outbound firewall rule blocks them, a route or address family is missing, or the send "
      "buffers are full. Probes that could not be sent do not count against other members.",
      "Check the firewall with `nft list ruleset`, and the route to a member with `ip route get "

@@ -62,8 +62,7 @@ constexpr CodeInfo kFramesPages[] = {
      "This node's own address is in gossip.join, or the network sent the packet back.",
      "Check gossip.join and gossip.advertise with `sotto config show --origin`."},
     {"paused",
-     "The sottod process did not run for a while, and probes that timed out meanwhile are "
-     "ignored.",
+     "The node's process did not run for a while, and probes that timed out meanwhile are ignored.",
      "The host was suspended, swapping or short of CPU, or a debugger stopped the process.",
      "See `sotto explain PAUSED`."},
     {"rate_limited", "A packet was dropped because a rate limit was exceeded.",
@@ -93,7 +92,7 @@ constexpr CodeInfo kFramesPages[] = {
      "A packet was dropped because it belongs to an old encryption session of its sender.",
      "The packet arrived very late, or an attacker replayed it.",
      "No action is needed unless the count keeps rising."},
-    {"sends_refused", "This host's kernel is rejecting outgoing UDP packets from sottod.",
+    {"sends_refused", "This host's kernel is rejecting outgoing UDP packets from the node.",
      "A firewall rule blocks them, a route is missing, or the send buffers are full.",
      "See `sotto explain SENDS_REFUSED`."},
     {"suspected", "A node cannot reach a member and suspects that the member has failed.",

@@ -7,17 +7,17 @@ namespace {
 
 constexpr CodeInfo kHandlersPages[] = {
     {"HANDLER_FAILED", "An event handler exited with an error.",
-     "The handler program returned a non-zero status or crashed. Its standard error is in "
-     "sottod's log.",
+     "The handler program returned a non-zero status or crashed. Its standard error is in the "
+     "node's log.",
      "Check the log, and test the program as described in docs/handlers.md. Under systemd, "
-     "handlers run in sottod's sandbox, so a program that works in a shell can still fail."},
-    {"HANDLER_NOT_EXECUTABLE", "The user that runs sottod may not execute the handler program.",
+     "handlers run in the node's sandbox, so a program that works in a shell can still fail."},
+    {"HANDLER_NOT_EXECUTABLE", "The user that runs the node may not execute the handler program.",
      "The file is not executable, or the user cannot access a parent directory.",
      "Run `chmod +x PATH`, and check the parent directories with `namei -l PATH`."},
-    {"HANDLER_NOT_STARTED", "sottod cannot start the handler program.",
+    {"HANDLER_NOT_STARTED", "The node cannot start the handler program.",
      "The interpreter in the script's #! line is missing, the binary is for another architecture, "
      "or the process limit was reached.",
-     "Run the program manually as sottod's user, and check the process limit with `ulimit -u`."},
+     "Run the program manually as the node's user, and check the process limit with `ulimit -u`."},
     {"HANDLER_OUTPUT_TOO_LONG", "A query handler's output is too long to send as a response.",
      "Responses are limited to 1024 bytes. Longer output is rejected, not truncated.",
      "Make the handler print less, or print a path or URL that leads to the full result."},
@@ -26,7 +26,7 @@ constexpr CodeInfo kHandlersPages[] = {
      "Make the handler faster. Alternatively, set batch = true or a larger queue in its "
      "[[handler]] section."},
     {"HANDLER_STOPPED", "A handler was terminated before it finished.",
-     "sottod shut down, or a reload removed the handler.",
+     "The node shut down, or a reload removed the handler.",
      "No action is needed if the shutdown or reload was intended."},
     {"HANDLER_TIMEOUT", "A handler was terminated because it exceeded its timeout.",
      "The handler program is blocked or has too much work to do.",
@@ -37,23 +37,23 @@ constexpr CodeInfo kHandlersPages[] = {
      "Make the handler faster, or use a longer timeout: `sotto query NAME --timeout 30s`."},
     {"HANDLER_TROUBLE", "A handler is failing or cannot keep up with its events.",
      "Its last run exited with an error, or each run takes too long.",
-     "`sotto status` shows which handler is affected. Check sottod's log, and see "
+     "`sotto status` shows which handler is affected. Check the node's log, and see "
      "docs/handlers.md for how to test a handler."},
     {"PEERS_DAMAGED",
-     "The file of known peers was corrupt, so sottod used only the readable entries.",
+     "The file of known peers was corrupt, so the node used only the readable entries.",
      "A crash, a disk fault or a manual edit damaged the file. It was renamed to peers.corrupt.",
      "No action is needed if `sotto members` shows all members. Otherwise, run `sotto join "
      "HOST:PORT` with the address of a member."},
-    {"PEERS_FOREIGN", "The file of known peers does not belong to this node, so sottod renamed it.",
-     "The file was copied from another node or cluster, or a newer version of sottod wrote it.",
+    {"PEERS_FOREIGN", "The file of known peers does not belong to this node, which renamed it.",
+     "The file was copied from another node or cluster, or a newer release wrote it.",
      "If `sotto members` shows no other members, run `sotto join HOST:PORT` with the address of a "
      "member."},
-    {"PEERS_UNREADABLE", "sottod cannot read the file of known peers.",
-     "Another user owns the file, or other users can write to it. sottod neither uses nor "
+    {"PEERS_UNREADABLE", "The node cannot read the file of known peers.",
+     "Another user owns the file, or other users can write to it. The node neither uses nor "
      "overwrites it.",
      "Run `chown sotto: /var/lib/sotto/peers` and `chmod 0600 /var/lib/sotto/peers`."},
-    {"PEERS_UNWRITABLE", "sottod cannot save the file of known peers.",
-     "The disk is full, or the state directory is read-only. sottod keeps running, but after a "
+    {"PEERS_UNWRITABLE", "The node cannot save the file of known peers.",
+     "The disk is full, or the state directory is read-only. The node keeps running, but after a "
      "restart it may need gossip.join to find the cluster.",
      "Check `df -h /var/lib/sotto` and `ls -ld /var/lib/sotto`."},
     {"PAYLOAD_TOO_LONG", "The payload of the event or query is too long.",

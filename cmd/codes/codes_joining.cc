@@ -151,7 +151,8 @@ constexpr CodeInfo kJoiningPages[] = {
      "Install the package, or run bin/sotto from the unpacked tarball. To run without a service, "
      "add --dir DIR."},
     {"NO_ISSUER", "This node cannot issue certificates.",
-     "It is not an issuer: it does not have the CA private key.",
+     "Only a host with the CA key in its state directory signs for other members. A replica never "
+     "does.",
      "Run the command on an issuer, usually the host where `sotto init` ran. To make this node an "
      "issuer, run `sotto issuer add --recovery FILE` or `sotto issuer add --ca-dir DIR`."},
     {"RENEWAL_REFUSED", "This node rejected a renewed certificate.",
@@ -163,8 +164,8 @@ constexpr CodeInfo kJoiningPages[] = {
      "The request is corrupt, belongs to another TLS session, or is signed with the wrong key.",
      "Run the same `sotto join` command again. If it still fails, compare `sotto version` on both "
      "hosts."},
-    {"START_FAILED", "The configuration was written, but sottod did not start.",
-     "Common causes are a port that is in use, an unreachable database, and a file that sottod's "
+    {"START_FAILED", "The configuration was written, but the node did not start.",
+     "Common causes are a port that is in use, an unreachable database, and a file that the node's "
      "user cannot read.",
      "Run `sotto config check`, and read the node's log. For sottod under systemd, run `journalctl "
      "-u sottod -n 20`."},

@@ -78,34 +78,34 @@ constexpr CodeInfo kKekPages[] = {
      "Move unrelated files and unused KEKs out of the directory."},
     {"KEK_TWO_SOURCES", "encryption.kek is set twice with different values.",
      "It is set in the configuration file and again in a drop-in file, the environment or --set. "
-     "sottod does not guess which one is correct.",
+     "The node does not guess which one is correct.",
      "Find both with `sotto config show --origin` and remove one. To load several keys, use "
      "folder:PATH."},
     {"KEK_VARIABLE_MISSING",
      "The environment variable for the key-encryption key (KEK) is not set.",
-     "The service's environment does not define it, or sottod has already read and cleared it.",
-     "Set the variable for sottod only. A file or a systemd credential is safer."},
+     "The service's environment does not define it, or the node has already read and cleared it.",
+     "Set the variable only for the node's process. A file or a systemd credential is safer."},
     {"KEK_WEAK", "The key-encryption key (KEK) does not look random.",
      "It was made from a password or a pattern instead of random bytes.",
      "Create a random KEK with `sotto kek generate --to FILE`. For tests only, set "
      "encryption.allow_weak_key = true."},
     {"KEY_CACHE_CORRUPT", "The key cache in the state directory is corrupt and was ignored.",
      "A disk fault or a manual edit damaged the file.",
-     "sottod rewrites the cache once the database is reachable. Check `dmesg` for disk errors."},
+     "The node rewrites the cache once the database is reachable. Check `dmesg` for disk errors."},
     {"KEY_CACHE_MISSING", "The state directory has no key cache to use while the database is down.",
-     "sottod caches keys only if a key-encryption key (KEK) is configured or store.when_down is "
+     "The node caches keys only if a key-encryption key (KEK) is configured or store.when_down is "
      "\"cached-plain\", and only after it has read the database once.",
      "Restore access to the database, verify it with `sotto config check`, and start the node "
      "again."},
     {"KEY_CACHE_OTHER_NODE", "The key cache belongs to another node or cluster and was ignored.",
      "The state directory was copied, or node.name or node.cluster was changed.",
-     "Delete key.cache in the state directory. sottod recreates it once the database is "
+     "Delete key.cache in the state directory. The node recreates it once the database is "
      "reachable."},
     {"KEY_CACHE_TOO_OLD", "The key cache is more than 7 days old and was ignored.",
      "This node has not read the database for that long, or its clock is wrong.",
      "Check the clock, restore access to the database, and start the node again."},
-    {"KEY_CACHE_UNWRITABLE", "sottod cannot write the key cache in the state directory.",
-     "The disk is full, or the directory is read-only or owned by another user. sottod keeps "
+    {"KEY_CACHE_UNWRITABLE", "The node cannot write the key cache in the state directory.",
+     "The disk is full, or the directory is read-only or owned by another user. The node keeps "
      "running, but its next start needs the database.",
      "Check `df -h /var/lib/sotto` and `ls -ld /var/lib/sotto`."},
     {"KEY_CORRUPT", "The encrypted cluster key in the database is corrupt or in the wrong row.",

@@ -15,9 +15,9 @@ constexpr CodeInfo kKeysPages[] = {
      "The user or password is wrong, or no access rule on the server matches (pg_hba.conf, or the "
      "host part of a MySQL account). The account may also be locked, or use an authentication "
      "plugin that is disabled or unsupported.",
-     "Check the user in store.url and the password in store.password_file. sottod reads that file "
-     "for each connection. A password from the environment or from a systemd credential needs a "
-     "restart. On MySQL, ALTER USER can unlock the account (ACCOUNT UNLOCK) or change its plugin "
+     "Check the user in store.url and the password in store.password_file. The node reads that "
+     "file for each connection. A password from the environment or from a systemd credential needs "
+     "a restart. On MySQL, ALTER USER can unlock the account (ACCOUNT UNLOCK) or change its plugin "
      "(IDENTIFIED WITH caching_sha2_password BY ...). The server's log may have details."},
     {"DB_BINLOG_FORMAT",
      "The MySQL server's binary log format is incompatible with sotto's writes.",
@@ -38,7 +38,7 @@ constexpr CodeInfo kKeysPages[] = {
      "Retry. If the error persists, look for a client that keeps a transaction open."},
     {"DB_CONNECTION_LOST", "The database connection was lost and could not be restored in time.",
      "The server stopped or closed the session, or the network dropped the connection.",
-     "Check the database server's log. sottod reconnects automatically at its next poll."},
+     "Check the database server's log. The node reconnects automatically at its next poll."},
     {"DB_CORRUPT", "The database is corrupt.",
      "The disk is failing, or the file was copied while it was being written.",
      "Confirm with `sqlite3 FILE 'PRAGMA integrity_check'`. Restore a backup, or create a new "
@@ -65,8 +65,8 @@ constexpr CodeInfo kKeysPages[] = {
      "pg_stat_activity for PostgreSQL, or SHOW PROCESSLIST for MySQL."},
     {"DB_MISSING", "The SQLite database file does not exist.",
      "store.url is wrong, a disk is not mounted, the state directory was lost, or this is the "
-     "node's first start. sottod does not create the file by default, because a new database would "
-     "get a different cluster key.",
+     "node's first start. The node does not create the file by default, because a new database "
+     "would get a different cluster key.",
      "If this host was a member, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on "
      "this host. Otherwise, check store.url with `sotto config show --origin`. Set store.create = "
      "true only on the first node of a new cluster."},
@@ -75,7 +75,7 @@ constexpr CodeInfo kKeysPages[] = {
      "Check the file type with `file PATH`. Correct store.url, or restore the database from a "
      "backup."},
     {"DB_NO_NOTIFY", "This database does not support change notifications.",
-     "Only PostgreSQL sends notifications. sottod polls other databases instead.",
+     "Only PostgreSQL sends notifications. The node polls other databases instead.",
      "No action is needed. store.poll sets the polling interval."},
     {"DB_PERMISSION", "The database user lacks a required privilege.",
      "sotto needs to read and write rows in the Systems table and in its own tables. MySQL also "
@@ -100,9 +100,9 @@ constexpr CodeInfo kKeysPages[] = {
     {"DB_TABLE_MISSING", "The database has no Systems table, where sotto stores the cluster key.",
      "The database belongs to another application, has not been initialized, or has lost its "
      "tables.",
-     "Check store.url. To let sottod create the table, set store.create = true. If the tables were "
-     "lost, load a dump, or run `sotto keys verify --repair` on a running node. If its role may "
-     "not create tables, first run the statements from `sotto store schema`."},
+     "Check store.url. To let the node create the table, set store.create = true. If the tables "
+     "were lost, load a dump, or run `sotto keys verify --repair` on a running node. If its role "
+     "may not create tables, first run the statements from `sotto store schema`."},
     {"DB_TIMEOUT", "The database did not respond in time.",
      "The server is hung or overloaded, a firewall or the network is dropping packets, or DNS is "
      "slow.",
@@ -143,7 +143,7 @@ constexpr CodeInfo kKeysPages[] = {
      "Check `dmesg` for disk errors, and test the database with `sotto config check`."},
     {"DB_UNREADABLE", "This user does not have permission to read the database file.",
      "Another user owns the file.",
-     "Run the command as the user that runs sottod. If sottod itself reports this error, run "
+     "Run the command as the user that runs the node. If the node itself reports this error, run "
      "`chown sotto: FILE`."},
     {"DISK_FULL", "The disk is full.",
      "The file system or the user's quota has no space left. The existing file was not changed.",
@@ -163,7 +163,7 @@ constexpr CodeInfo kKeysPages[] = {
      "Check the path, and check the file's size with `ls -l PATH`."},
     {"FILE_UNREADABLE", "This user does not have permission to read the file.",
      "Another user owns the file, or this user cannot access a parent directory.",
-     "Check the permissions with `namei -l PATH`. If sottod needs the file, run `chown sotto: "
+     "Check the permissions with `namei -l PATH`. If the node needs the file, run `chown sotto: "
      "PATH`."},
     {"FILE_UNWRITABLE", "The file cannot be written.",
      "This user cannot write to the directory, or the file system is read-only or failing.",
@@ -172,7 +172,7 @@ constexpr CodeInfo kKeysPages[] = {
      "The file controls which nodes are trusted, so other users must not be able to change it.",
      "Run `chmod o-w PATH`."},
     {"FILE_WRONG_OWNER", "A file that contains a secret is owned by another user.",
-     "Secret files must be owned by root or by the user that runs sottod.",
+     "Secret files must be owned by root or by the user that runs the node.",
      "Run `chown sotto: PATH`."},
     {"FOLDER_UNWRITABLE", "The directory cannot be created.",
      "Its parent directory is missing, read-only or owned by another user.",
@@ -209,9 +209,8 @@ constexpr CodeInfo kKeysPages[] = {
      "import --from FILE --replace` here."},
     {"KEY_CHANGED", "The key in the Systems table differs from the key that this node uses.",
      "Someone changed the row ClusterEncryptionKey. If this cluster has its own row and no other "
-     "cluster took the new value, this finding is a note. "
-     "Otherwise sottod keeps the old key, because a safe rotation needs sotto's own tables and its "
-     "database user may not create them.",
+     "cluster took the new value, this finding is a note. Otherwise the node keeps the old key, "
+     "because a safe rotation needs sotto's own tables and its database user may not create them.",
      "For the note, update the row that it names, or run `sotto keys rotate`. Otherwise have the "
      "database owner create the tables (see `sotto explain SCHEMA_NOT_ALLOWED`), or "
      "restore the old key."},
@@ -282,9 +281,9 @@ constexpr CodeInfo kKeysPages[] = {
      "It was made from a password or a pattern instead of random bytes.",
      "Create a random key with `sotto keys generate --to FILE`. For tests only, set "
      "encryption.allow_weak_key = true."},
-    {"NO_SECURE_HEAP", "sottod could not lock the memory that holds its keys.",
-     "The locked memory limit is too low, or sottod was built with BoringSSL, which never has a "
-     "secure heap. sottod works normally, but keys could be written to swap.",
+    {"NO_SECURE_HEAP", "The node could not lock the memory that holds its keys.",
+     "The locked memory limit is too low, or the program was built with BoringSSL, which never has "
+     "a secure heap. The node works normally, but keys could be written to swap.",
      "Raise the memlock limit of the process, for example with `ulimit -l`. Under systemd, set "
      "LimitMEMLOCK=1M in its unit. With BoringSSL, encrypt or disable swap instead."},
     {"PEER_KEY_BAD", "A member announced an insecure X25519 public key (a low-order point).",
@@ -356,17 +355,18 @@ constexpr CodeInfo kKeysPages[] = {
      "If you renamed the node, keep its node.state_dir, which has its keys. Stop the node, delete "
      "only the file node.state there, and start it. Then run `sotto forget` with its former name. "
      "If the directory belongs to another node, give this node its own."},
-    {"STATE_UNREADABLE", "sottod cannot read the node's state file.",
+    {"STATE_UNREADABLE", "The node cannot read its state file.",
      "Another user owns the file, or the file is world-writable.",
      "Check `ls -l /var/lib/sotto`. Fix the owner with `chown -R sotto: /var/lib/sotto`, and set "
      "the file's mode to 0600."},
-    {"STATE_UNWRITABLE", "sottod cannot save the node's state.",
+    {"STATE_UNWRITABLE", "The node cannot save its state.",
      "The disk is full or stalled, or the state directory or a file in it is missing, read-only or "
-     "owned by another user.",
-     "Check the type, owner and mode of the files in the state directory. Check `df -h "
-     "/var/lib/sotto`. If `findmnt -T /var/lib/sotto` shows `ro`, look for disk errors in the "
-     "kernel log, and then run `mount -o remount,rw MOUNTPOINT`. "
-     "Create or repair the directory with `install -d -m 0700 -o sotto /var/lib/sotto`."},
+     "owned by another user. Or the database refuses the node's writes.",
+     "If the database is read-only, make it writable. Otherwise, check the type, owner and mode of "
+     "the files in the state directory. Check `df -h /var/lib/sotto`. If `findmnt -T "
+     "/var/lib/sotto` shows `ro`, look for disk errors in the kernel log, and then run `mount -o "
+     "remount,rw MOUNTPOINT`. Create or repair the directory with `install -d -m 0700 -o sotto "
+     "/var/lib/sotto`."},
     {"STORE_COPY_DIFFERS",
      "The data in the destination database does not match the source after the copy.",
      "Another process is writing to the destination, or a column there is too short. The source "
@@ -400,7 +400,7 @@ constexpr CodeInfo kKeysPages[] = {
      "Give two different databases: `sotto store copy --from URL --to OTHER_URL`."},
     {"STORE_SERVERS", "store.url lists several database servers.",
      "sotto treats them as one primary and its standbys, and uses the server that accepts writes.",
-     "No action is needed. After a failover, sottod finds the new primary at its next poll."},
+     "No action is needed. After a failover, the node finds the new primary at its next poll."},
     {"STORE_URL_INVALID", "store.url is not a valid database URL.",
      "The URL is mistyped, contains a password, or disables TLS verification for a remote server.",
      "Use a URL such as \"sqlite:/var/lib/sotto/sotto.db\", \"postgres://sotto@db.internal/app\" "

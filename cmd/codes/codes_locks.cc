@@ -39,8 +39,8 @@ constexpr CodeInfo kLockPages[] = {
      "Release locks that are not needed. `sotto lock ls` lists them. `sotto status` names the user "
      "that holds the most."},
     {"LOCK_LOST", "The lease could not be renewed in time, so the holder had to stop.",
-     "The holder could not reach its sottod, a majority of the voters or a writable database, or "
-     "it was frozen. With locks from the database, its node may have met a member without "
+     "The holder could not reach its node, a majority of the voters or a writable database, or it "
+     "was frozen. With locks from the database, its node may have met a member without "
      "locks.granted_by.",
      "Check `sotto lock voters` and `sotto status`, then acquire the lock again. Use a longer TTL "
      "if short outages should not stop the holder."},
@@ -61,9 +61,9 @@ constexpr CodeInfo kLockPages[] = {
      "unreachable or read-only, two of its servers are writable, its writes hang, its table lacks "
      "the primary key, or some members lack this setting. After a change to this setting, nodes "
      "also wait 60 s for earlier leases to expire.",
-     "Run `sotto lock voters` to see the cause. Repair the voters or the database if they have "
-     "failed. If the cluster has voters and most are permanently lost, see `sotto lock voters "
-     "reset --help`."},
+     "Run `sotto status` to see the cause. Repair the voters or the database if they have failed. "
+     "If the cluster has voters and most are permanently lost, see `sotto lock voters reset "
+     "--help`."},
     {"LOCK_NO_VOTERS", "No lock voters have been named.",
      "Locks are not set up in this cluster, or the members that know the voters are unreachable.",
      "On a shared database, set locks.granted_by = \"database\" (docs/replicas.md). Otherwise, "
@@ -102,7 +102,7 @@ constexpr CodeInfo kLockPages[] = {
      "Every candidate has a fault or is drained, the voters cannot grant the lock, or another "
      "program holds the lock.",
      "Repair a host that the finding names, and check `sotto lock ls`. To clear the finding for an "
-     "address that you no longer use, start its `sotto vip` and stop it while sottod runs."},
+     "address that you no longer use, start its `sotto vip` and stop it while the node runs."},
     {"VIP_NO_STANDBY", "No other host can take over a virtual IP address.",
      "The other candidates are stopped, drained or down, or they name the wrong device, service or "
      "lock.",

@@ -89,9 +89,9 @@ constexpr CodeInfo kMessagesPages[] = {
     {"SAID_NAME_RESERVED", "Event and query names that start with _sotto/ are reserved.",
      "sotto uses this prefix for its internal events and queries.", "Choose another name."},
     {"TOPICS_EXHAUSTED", "This node is at or near a limit of subscriptions or publishers.",
-     "A node can subscribe to 1,024 different topics or prefixes at a time. "
-     "Each socket of sottod serves about 1,000 subscriptions and watches 1,024 publishers, or "
-     "fewer with a low limit of open files.",
+     "A node can subscribe to 1,024 different topics or prefixes at a time. Each socket of the "
+     "node serves about 1,000 subscriptions and watches 1,024 publishers, or fewer with a low "
+     "limit of open files.",
      "End a subscription, or subscribe to a prefix that covers many topics. Share one publisher "
      "within each process."},
     {"TOPIC_INVALID", "The topic name is not valid.",

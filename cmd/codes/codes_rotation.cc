@@ -23,7 +23,7 @@ constexpr CodeInfo kRotationPages[] = {
      "another cluster uses the row, run `sotto keys rotate --now` there instead."},
     {"STORE_EXPOSED", "An evicted host may still read the cluster key from the shared database.",
      "An eviction cannot revoke the host's database login, and a password change closes no open "
-     "connection. sotto notices an evicted sottod that writes to the database. It cannot detect a "
+     "connection. sotto notices an evicted node that writes to the database. It cannot detect a "
      "host that only reads. A restore of the database can bring a disabled login back, so the "
      "members then write no key until you confirm the removal again.",
      "Disable the host's role, or change the password of a shared role. End the role's connections "

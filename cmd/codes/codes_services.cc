@@ -11,7 +11,7 @@ constexpr CodeInfo kServicePages[] = {
      "Set check.address (or --check-address) to a local address such as 127.0.0.1. To check "
      "another address, add its network to catalog.check_networks, or define the service in the "
      "configuration file."},
-    {"DAEMON_TOO_OLD", "The running sottod is too old for this command.",
+    {"DAEMON_TOO_OLD", "The running node is too old for this command.",
      "The daemon was not upgraded, or was not restarted after the upgrade.",
      "Compare the versions with `sotto version`. Upgrade the node, then restart it."},
     {"RENDER_BELOW_MIN", "A service has fewer passing instances than --min, so the file was kept.",
@@ -56,7 +56,7 @@ constexpr CodeInfo kServicePages[] = {
      "`sotto reload`. To stop serving the instance for now, run `sotto services drain ID`."},
     {"SERVICE_NOT_PUBLISHED", "The other members do not see one of this node's service instances.",
      "The node has more than 64 instances, or its keys and services exceed 64 KiB or 512 entries.",
-     "Remove keys with `sotto state unset` or instances with `sotto services rm`. sottod retries "
+     "Remove keys with `sotto state unset` or instances with `sotto services rm`. The node retries "
      "every 5 seconds."},
     {"SERVICE_NO_TTL", "The instance does not accept health reports.",
      "`sotto services pass` and `fail` apply only to an instance with a TTL check.",

@@ -6,7 +6,7 @@ namespace {
 
 constexpr CodeInfo kTrustPages[] = {
     {"ADDRESS_CHOSEN",
-     "sottod resolved a name in gossip.bind or gossip.advertise to an IP address.",
+     "The node resolved a name in gossip.bind or gossip.advertise to an IP address.",
      "The setting is an interface name, a host name or \"auto\". With an interface name or "
      "\"auto\", the node follows address changes.",
      "No action is needed if the address is correct. Otherwise, put the IP address in the "
@@ -37,7 +37,7 @@ constexpr CodeInfo kTrustPages[] = {
      "Set gossip.advertise to an address that the other nodes can reach. `ip -brief address` "
      "lists this host's addresses."},
     {"ADDRESS_WILDCARD", "The address is a wildcard, such as 0.0.0.0.",
-     "sottod can listen on a wildcard address, but other nodes need a specific address to send "
+     "The node can listen on a wildcard address, but other nodes need a specific address to send "
      "to.",
      "Set gossip.advertise to one of the addresses from `ip -brief address`."},
     {"CA_UNREADABLE", "The CA file does not contain a valid CA certificate.",
@@ -159,7 +159,7 @@ constexpr CodeInfo kTrustPages[] = {
      "one list.",
      "Give the address of another member: `sotto join HOST:PORT`."},
     {"CONTACT_NOT_RESOLVED", "The host name of a seed node cannot be resolved.",
-     "The name is not in DNS, or the DNS server is not responding. sottod keeps retrying.",
+     "The name is not in DNS, or the DNS server is not responding. The node keeps retrying.",
      "Test the name with `getent hosts NAME`, and correct gossip.join."},
     {"CRL_EXPIRED", "The certificate revocation list (CRL) has expired.",
      "The CRL was not renewed. Listed certificates stay revoked, and other certificates are still "
@@ -211,7 +211,7 @@ constexpr CodeInfo kTrustPages[] = {
     {"PEM_DAMAGED", "The PEM file is corrupt.", "The file was truncated, or a line is missing.",
      "Copy the file again from its source."},
     {"PREAMBLE_INVALID", "The peer's first message after the TLS handshake is invalid.",
-     "The peer has a valid certificate but is faulty or is not sottod.",
+     "The peer has a valid certificate but is faulty or is not a sotto node.",
      "Compare `sotto version` on both nodes."},
     {"SERIAL_INVALID", "The certificate serial number is invalid.",
      "A serial number has 1 to 40 hexadecimal digits.",
@@ -286,7 +286,7 @@ constexpr CodeInfo kTrustPages[] = {
      "invite NAME` on an issuer and `sotto join TOKEN` on this host."},
     {"TLS_SELF_TEST", "The new TLS configuration failed a test handshake and was not applied.",
      "The certificate, private key and CA do not work together.", "Run `sotto config check`."},
-    {"TLS_VERSION", "The peer does not support TLS 1.3.", "The peer is probably not sottod.",
+    {"TLS_VERSION", "The peer does not support TLS 1.3.", "The peer is probably not a sotto node.",
      "Check the address and port in gossip.join."},
     {"VERSION_MISMATCH", "This node and its peer run incompatible versions.",
      "They have no protocol version in common. As a finding, it names members that run a release "

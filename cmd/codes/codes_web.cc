@@ -10,9 +10,9 @@ constexpr CodeInfo kWebPages[] = {
      "Run `sotto mkpasswd NAME` again, or generate a password with `sotto mkpasswd NAME "
      "--generate`."},
     {"VIEW_SOCKET_CLOSED", "sotto-web cannot read data from this node.",
-     "sottod could not create admin.view_socket, or the group in admin.view_group cannot access "
+     "The node could not create admin.view_socket, or the group in admin.view_group cannot access "
      "it.",
-     "Put admin.view_socket in a separate directory owned by sottod's user, then restart the "
+     "Put admin.view_socket in a separate directory owned by the node's user, then restart the "
      "node."},
     {"WEB_CONFIG_INVALID", "The configuration of sotto-web is invalid.",
      "web.toml or a SOTTO_WEB_* environment variable has an unknown setting or an invalid value.",

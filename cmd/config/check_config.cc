@@ -273,7 +273,7 @@ class Checker {
       memory_ = *std::move(memory);
     } else if (ErrorCode(memory.status()) == codes::kStateCorrupt) {
       Add(FindingLevel::kWarning, "node.state_dir", codes::kStateCorrupt,
-          absl::StrCat(memory.status().message(), "; sottod will rename the file when it starts"),
+          absl::StrCat(memory.status().message(), "; the node will rename the file when it starts"),
           "");
     } else {
       AddStatus("node.state_dir", memory.status());
@@ -309,7 +309,7 @@ class Checker {
       is_kek_unknown_ = true;
       Add(FindingLevel::kNote, "encryption.kek", code,
           absl::StrCat(keks.status().message(),
-                       "; it may be available only in sottod's environment"),
+                       "; it may be available only in the node's environment"),
           "");
     } else {
       is_kek_unknown_ = true;
@@ -348,10 +348,10 @@ class Checker {
     const bool is_server = IsServerStore(config_);
     if (config_.gossip.join.empty() || (is_server && !IsLocalServer(config_.store.url))) {
       Add(FindingLevel::kNote, "store.url", codes::kKeyMissing,
-          "the database has no cluster key; sottod will generate one when it starts", "");
+          "the database has no cluster key; the node will generate one when it starts", "");
     } else {
       Add(FindingLevel::kWarning, "store.url", codes::kKeyMissing,
-          absl::StrCat("the database has no cluster key; sottod will generate one, and the nodes "
+          absl::StrCat("the database has no cluster key; the node will generate one, and the nodes "
                        "in gossip.join will reject this node unless they share this ",
                        is_server ? "database" : "file"),
           kImportLine);
@@ -409,7 +409,7 @@ class Checker {
     }
     if ((code == codes::kDbMissing || code == codes::kDbTableMissing) && config_.store.create) {
       Add(FindingLevel::kNote, "store.url", code,
-          absl::StrCat(status.message(), "; sottod will create it when it starts"), "");
+          absl::StrCat(status.message(), "; the node will create it when it starts"), "");
       if (IsLocalServer(config_.store.url)) AddKeyToBeMade();
       return;
     }

@@ -177,7 +177,7 @@ class Loader {
     }
     if (IsDenied(path)) {
       return refuse(codes::kFileUnreadable, path, "permission denied for the configuration file",
-                    "Run the command with sudo, or as the user that runs sottod.");
+                    "Run the command with sudo, or as the user that runs the node.");
     }
     const absl::StatusOr<std::string> text = ReadPlainFile(path, kConfigBytesMax);
     if (!text.ok()) {
@@ -533,8 +533,9 @@ class Loader {
       result_.findings.push_back(
           {FindingLevel::kNote, codes::kStoreServers, Where("store.url"),
            absl::StrCat("store.url: lists ", url->hosts.size(), " servers; ",
-                        url->session_attrs.empty() ? "sottod uses the first one that accepts writes"
-                                                   : url->session_attrs + " selects the server"),
+                        url->session_attrs.empty()
+                            ? "the node uses the first one that accepts writes"
+                            : url->session_attrs + " selects the server"),
            ""});
     }
     if (!store.password.empty()) {

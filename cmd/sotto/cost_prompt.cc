@@ -30,7 +30,7 @@ bool CostPrompt::Preview(ApiClient client, api::CostRequest change) {
     // The request itself reports any other error.
     const std::string code = ErrorCode(response.status());
     if (code != codes::kDaemonTimeout && code != codes::kApiBusy) return false;
-    context_.err() << "warning: the effects of this change were not checked, because sottod did "
+    context_.err() << "warning: the effects of this change were not checked, because the node did "
                       "not answer in time.\n";
     return true;
   }

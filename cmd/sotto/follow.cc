@@ -73,12 +73,12 @@ class Following {
   // A process that was up before its stream began is the one that was heard.
   void GoOn(double up_s) {
     if (up_s >= SecondsSince(*heard_)) {
-      context_.Note("note: reconnected to sottod; resuming after the last event received");
+      context_.Note("note: reconnected to the node; resuming after the last event received");
       return;
     }
     next_ = 1;
     context_.Note(
-        "note: reconnected after sottod restarted; events from while it was down are missing");
+        "note: reconnected after the node restarted; events from while it was down are missing");
   }
 
   Context& context_;
@@ -95,7 +95,7 @@ class Following {
 
 void AddEndWithDaemon(Verb& verb, bool* target) {
   verb.Switch("--end-with-daemon,--exit-with-daemon", target,
-              "Exit with status 4 when sottod stops or restarts (default: wait and reconnect)");
+              "Exit with status 4 when the node stops or restarts (default: wait and reconnect)");
 }
 
 absl::Status Follow(Context& context, const ApiClient& client, const FollowOptions& options,

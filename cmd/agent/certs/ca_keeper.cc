@@ -332,10 +332,9 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
       prepared_ && prepared_->fingerprint == fingerprint &&
       (prepared_->is_compromised || prepared_->after == CaFingerprint(*NewestCa(*env_.Trust())));
   if (!is_current) {
-    return AdvisedError(
-        absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
-        "the CA rotation was interrupted: sottod has restarted, or another rotation "
-        "has started. Run the command again");
+    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
+                        "the CA rotation was interrupted: the node has restarted, or another "
+                        "rotation has started. Run the command again");
   }
   const std::span<const uint8_t> key = prepared_->key_pem.view();
   const PemPair ca{prepared_->certificate_pem, WipedText(key.begin(), key.end())};

@@ -187,6 +187,11 @@ absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::st
 absl::StatusOr<Issuer> Issuer::Require(const std::string& state_dir, std::string_view ca_pem) {
   absl::StatusOr<Issuer> issuer = OpenTrusted(state_dir, ca_pem);
   if (issuer.ok() || ErrorCode(issuer.status()) == codes::kIssuerNotTrusted) return issuer;
+  // The missing file would mislead on a replica, which can read the key in sync.tls.ca_key.
+  if (absl::IsNotFound(issuer.status())) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNoIssuer,
+                      "this node is not set up to admit, renew or evict members");
+  }
   return CodedError(
       absl::StatusCode::kFailedPrecondition, codes::kNoIssuer,
       absl::StrCat("this node does not have the CA key: ", std::string(issuer.status().message())));

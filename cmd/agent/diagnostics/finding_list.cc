@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/cluster_health.h"
+#include "cmd/agent/diagnostics/database_effects.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/findings/finding_kinds.h"
@@ -98,6 +99,16 @@ bool FollowsLostAddress(const AgentStatus& status, const HealthFinding& finding)
   return finding.is_local && finding.code == codes::kSendsRefused && HasLostAddress(status);
 }
 
+// Whether locks or writes depend on the database follows from the setup, and not from the kind.
+const HealthFinding* DatabaseFailureBehind(const AgentStatus& status, const HealthFinding& finding,
+                                           const FindingList& list) {
+  if (!finding.is_local || !DependsOnDatabase(status, finding.code)) return nullptr;
+  const auto failure = std::ranges::find_if(list, [](const HealthFinding& one) {
+    return one.is_local && one.code.starts_with("DB_") && IsActionable(one);
+  });
+  return failure == list.end() ? nullptr : &*failure;
+}
+
 bool IsKeyMismatch(const HealthFinding& finding) {
   return finding.code == codes::kKeySplit || finding.code == codes::kLockedOut;
 }
@@ -177,7 +188,8 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
 
 FindingList ListFindings(const AgentStatus& status, const std::vector<HealthNote>& own) {
   FindingList list;
-  for (const HealthNote& note : own) list.push_back(OwnFinding(note, status.node));
+  for (const HealthNote& note : AttributeToDatabase(status, own))
+    list.push_back(OwnFinding(note, status.node));
   for (HealthNote& note : DiagnoseCluster(status))
     MergeClusterNote(std::move(note), status.node, list);
   SplitOwnServices(status.node, list);
@@ -185,16 +197,20 @@ FindingList ListFindings(const AgentStatus& status, const std::vector<HealthNote
                            [](const HealthFinding& one) { return FindingRank(one.code); });
   FindingList causes = list;
   std::erase_if(causes, [&](const HealthFinding& one) {
-    return FindingKindOf(one.code).causes == 0 || FollowsLostAddress(status, one);
+    const bool is_failed_write =
+        one.code == codes::kStateUnwritable && DatabaseFailureBehind(status, one, list) != nullptr;
+    return FindingKindOf(one.code).causes == 0 || FollowsLostAddress(status, one) ||
+           is_failed_write;
   });
   for (HealthFinding& finding : list) {
-    const HealthFinding& root = RootCauseOf(finding, causes);
-    if (root.code != finding.code) finding.cause = root.code;
+    const HealthFinding* root = &RootCauseOf(finding, causes);
+    if (const HealthFinding* failure = DatabaseFailureBehind(status, *root, causes))
+      root = &RootCauseOf(*failure, causes);
+    if (root->code != finding.code) finding.cause = root->code;
     if (FollowsLostAddress(status, finding)) finding.cause = findings::kAddressLost.code;
-    if (IsKeyMismatch(root) && NeedsDatabaseForKey(status)) finding.cause = status.store.code;
+    if (IsKeyMismatch(*root) && NeedsDatabaseForKey(status)) finding.cause = status.store.code;
     finding.layer = FindingKindOf(finding.code).layer;
-    if (finding.is_local && status.wrapped_errors.contains(finding.code))
-      finding.error = status.wrapped_errors.at(finding.code);
+    if (finding.is_local) finding.error = WrappedErrorOf(status, finding.code);
     AddRemedy(status, finding);
   }
   std::ranges::stable_sort(list, {}, [](const HealthFinding& one) {

@@ -37,12 +37,11 @@ inline constexpr FindingKind kDiskFullKind = {
 inline constexpr auto kDiskFull =
     Case<1>(kDiskFullKind, "the disk of $0 is full, so this node cannot save its state");
 
-inline constexpr FindingKind kStateUnwritableKind = {
-    .code = codes::kStateUnwritable,
-    .layer = "disk",
-    .causes = kNoWrites,
-    .follows = kNoWrites,
-    .sentence = "$0 cannot write to the state directory"};
+inline constexpr FindingKind kStateUnwritableKind = {.code = codes::kStateUnwritable,
+                                                     .layer = "disk",
+                                                     .causes = kNoWrites,
+                                                     .follows = kNoWrites,
+                                                     .sentence = "$0 cannot save its state"};
 inline constexpr auto kIssuerStateUnwritable = Case<1>(kStateUnwritableKind, "$0");
 inline constexpr auto kWriteHangs =
     Case<1>(kStateUnwritableKind,

@@ -97,7 +97,7 @@ constexpr SetupAdvice kRows[] = {
      "If the cluster is changing to company certificates, finish all steps of "
      "docs/company-certificates.md#change-a-running-cluster. Otherwise, run"},
     {kReplica, codes::kNoIssuer,
-     "Replicas have no issuer. To shut out a compromised replica, see "
+     "Replicas join by themselves and cannot be evicted. To shut out a compromised replica, see "
      "docs/replicas.md#after-a-compromise.",
      "Start an issuer, or restore one on a host that is not a replica. For the steps"},
 
@@ -138,16 +138,25 @@ constexpr SetupAdvice kRows[] = {
      "PROCESSLIST for MySQL."},
     {kServerStore, codes::kDbCorrupt,
      "Read the server's log. On MySQL, confirm with CHECK TABLE. Then restore a backup."},
+    {kReplica, codes::kStoreOtherCluster,
+     "Check store.url, and that sync.tls.ca has the CA of the other replicas. After a compromise, "
+     "never trust the old CA again: follow docs/replicas.md#after-a-compromise. For a planned "
+     "change of the CA, list both CAs in sync.tls.ca. If the database is a copy for a new cluster, "
+     "run `sotto store take-over` once."},
     {kReplica, codes::kDiscoveryFailed,
      "Repair the database error that `sotto status` names. Replicas need write access to find each "
      "other."},
     // If members lack the setting, the message itself names them and the setting.
     {kDatabaseLocks, codes::kLockNoMajority,
-     "Run `sotto lock voters` to see the cause. If the database has failed, repair it. Locks then "
-     "resume by themselves.",
-     "If the database has failed, repair it. To see the cause", "sotto lock voters"},
+     "Run `sotto status` to see the cause. If the database has failed, repair it. Locks resume by "
+     "themselves once the cause is gone.",
+     "Locks resume by themselves once the cause is gone. To check, run this on $1",
+     "sotto lock ls"},
+    {kDatabaseLocks, codes::kLockLost,
+     "Run `sotto status` to check the database, then acquire the lock again. Use a longer TTL if "
+     "short outages should not stop the holder."},
     {kDatabaseLocks, codes::kLockResetNeeded,
-     "Run `sotto lock voters` to see the cause. Repair the database, or set locks.granted_by = "
+     "Run `sotto status` to see the cause. Repair the database, or set locks.granted_by = "
      "\"database\" on the members that lack it. Locks then resume by themselves."},
 };
 

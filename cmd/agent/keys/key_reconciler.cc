@@ -446,10 +446,7 @@ void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
   }
   store_log_.Report(env_, "store_trouble", status, LogLevel::kError);
   damage_log_.Report(env_, "state_recovered", parts_.ledger.damage(), LogLevel::kWarn);
-  parts_.gossip.SetWriteStatus(write_status_.ok()
-                                   ? write_status_
-                                   : CodedError(write_status_.code(), codes::kStateUnwritable,
-                                                std::string(write_status_.message())));
+  parts_.gossip.SetWriteStatus(write_status_);
   std::vector<Unmet> unmet = rows != nullptr ? FindUnmet(*rows) : FindUnmet(ClusterRows());
   const MutexLock lock(mutex_);
   report_.status = status;

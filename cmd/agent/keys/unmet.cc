@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 
 namespace sotto {
@@ -102,11 +103,17 @@ Unmet StoreLoginsRestored(std::vector<std::string> hosts) {
 }
 
 Unmet StateNotWritten(const std::string& node, const absl::Status& why) {
+  const std::string error = ErrorCode(why);
+  const bool is_database = error.starts_with("DB_");
+  const char* advice = "Free disk space, or fix the permissions";
+  if (is_database) {
+    advice = error == codes::kDbReadOnly ? "Make the database writable" : "Repair the database";
+  }
   return {codes::kStateUnwritable,
-          absl::StrCat(node, " cannot store security state: ", why.message(),
-                       ". Free disk space, fix the permissions, or make the database writable. "
-                       "sottod retries every second."),
-          {node}};
+          absl::StrCat(node, " cannot store security state: ", why.message(), ". ", advice,
+                       ". The node retries every second."),
+          {node},
+          is_database ? error : ""};
 }
 
 Unmet StateDamaged(const absl::Status& why, std::vector<std::string> down) {

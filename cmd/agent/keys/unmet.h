@@ -13,6 +13,7 @@ struct Unmet {
   std::string code;
   std::string message;               // what is unmet, why, and the command that helps
   std::vector<std::string> members;  // the hosts that block it, if they are known
+  std::string error = {};            // the code of the database error behind it, if any
 };
 
 // "gw-1, gw-2, gw-3 and 4 more".

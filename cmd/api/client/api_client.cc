@@ -62,15 +62,15 @@ absl::Status Unreachable(const std::string& path, int error) {
   if (path == kServiceAppSocket && (error == EACCES || !exists) && IsInAppGroup()) {
     return WithLine(
         WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kDaemonUnreachable,
-                            "cannot connect to sottod at " + path),
-                 "why", "sottod is stopped or starting, or it has no socket for sotto-app."),
+                            "cannot connect to the node at " + path),
+                 "why", "The node is stopped or starting, or it has no socket for sotto-app."),
         "do", "Run `systemctl status sottod`. If it runs, check its unit and admin.app_group.");
   }
   if (error == EACCES || error == EPERM) {
     return WithLine(
         WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kDaemonForbidden,
                             "permission denied for the admin socket " + path),
-                 "why", "Only sottod's user and the group in admin.group may use this socket."),
+                 "why", "Only the node's user and the group in admin.group may use this socket."),
         "do",
         "Run the command with sudo, or add your user to the group in admin.group. An application "
         "needs only the group sotto-app (admin.app_group) and admin.app_socket.");
@@ -170,7 +170,7 @@ class Connection {
 
   // `seconds`: how long it was silent.
   absl::Status Timeout(const std::string& tried, double seconds) const {
-    std::string who = "sottod";
+    std::string who = "the node";
     if (pid_ > 0) who += " (pid " + std::to_string(pid_) + ")";
     absl::Status status =
         CodedError(absl::StatusCode::kDeadlineExceeded, codes::kDaemonTimeout,
@@ -183,7 +183,7 @@ class Connection {
           WithLine(status, "why", "The process is stopped (state T in /proc/" + pid + "/stat).");
       return WithLine(status, "do", "kill -CONT " + pid);
     }
-    status = WithLine(status, "why", "sottod is overloaded or hung, or --timeout is too short.");
+    status = WithLine(status, "why", "The node is overloaded or hung, or --timeout is too short.");
     return WithLine(status, "do", TimeoutAdvice(SetupOf(path_)));
   }
 
@@ -194,23 +194,23 @@ class Connection {
     if (!answered && (turned_away_ || IsClosed(error))) {
       return CodedError(
           absl::StatusCode::kUnavailable, codes::kApiBusy,
-          "sottod on " + path_ + " closed the connection without accepting the request");
+          "the node on " + path_ + " closed the connection without accepting the request");
     }
     if (error.category() == http::make_error_code(http::error::bad_method).category() &&
         error != http::error::end_of_stream && error != http::error::partial_message) {
       return NotTheApi(error.message());
     }
     return WithLine(WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kDaemonGone,
-                                        "sottod on " + path_ + " closed the connection"),
+                                        "the node on " + path_ + " closed the connection"),
                              "tried", tried),
                     "why",
-                    "sottod exited or restarted during the request (" + error.message() + ").");
+                    "The node exited or restarted during the request (" + error.message() + ").");
   }
 
   absl::Status NotTheApi(const std::string& reason) const {
     return WithLine(CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
                                "the program that listens on " + path_ +
-                                   " is not sottod: its response is invalid"),
+                                   " is not a sotto node: its response is invalid"),
                     "why", reason);
   }
 
@@ -271,7 +271,7 @@ absl::Status ProblemOf(unsigned http_status, const std::string& body) {
   if (problem.code.empty()) {
     return CodedError(
         KindOf(http_status), codes::kApiBadAnswer,
-        "sottod returned HTTP status " + std::to_string(http_status) + " without an error code");
+        "the node returned HTTP status " + std::to_string(http_status) + " without an error code");
   }
   if (problem.detail_has_fix) {
     return AdvisedError(KindOf(http_status), problem.code, problem.detail);
@@ -382,7 +382,7 @@ absl::StatusOr<json::value> ApiClient::AskOnce(
     const absl::Status failed = connection.Failed(error, tried, timeout_s_, parser.got_some());
     if (error != asio::error::timed_out || std::string_view(method) != "POST") return failed;
     return WithLine(failed, "state",
-                    "Unknown. sottod received the request and may still carry it out.");
+                    "Unknown. The node received the request and may still carry it out.");
   }
   const auto& answer = parser.get();
   if (answer.result_int() / 100 != 2) return ProblemOf(answer.result_int(), answer.body());

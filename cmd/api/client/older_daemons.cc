@@ -10,7 +10,7 @@ namespace {
 
 absl::Status TooOldFor(const std::string& feature) {
   return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-                    "the running sottod is an older release without " + feature);
+                    "the running node is an older release without " + feature);
 }
 
 }  // namespace

@@ -77,7 +77,7 @@ absl::Status CheckIsThisHost(const Endpoint& ip) {
   const std::string text = ToString(ip);
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kCheckNotLocal,
                     absl::StrCat(text.substr(0, text.rfind(':')),
-                                 " is not an address of this host, so sottod does not check it"));
+                                 " is not an address of this host, so the node does not check it"));
 }
 
 absl::Status CheckApiMayProbe(const Endpoint& ip, const std::vector<std::string>& networks) {

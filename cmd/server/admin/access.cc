@@ -34,7 +34,7 @@ absl::Status CheckAppTrigger(const SocketPolicy& policy, const ApiRequest& reque
   // The route's handler parses the same bytes, and reports the error.
   if (!api::ParseRequest(request.target, request.body, &message).ok()) return absl::OkStatus();
   if (kind == "query" && IsShellQuery(message.name)) {
-    return TriggerDenied("this query name is reserved for sottod. Use a name without _sotto/");
+    return TriggerDenied("this query name is reserved for the node. Use a name without _sotto/");
   }
   const std::string trigger = absl::StrCat(kind, ":", message.name);
   const auto allows = [&](const std::string& allowed) { return TriggerMatches(allowed, trigger); };
@@ -51,7 +51,7 @@ absl::Status CheckAccess(const SocketPolicy& policy, const PeerCredentials& peer
   if (!MayAdminister(peer, geteuid(), policy.group)) {
     return AccessDenied(
         absl::StrCat("user ", peer.uid,
-                     " is not root, not the user that runs sottod, and not in the group set in ",
+                     " is not root, not the user that runs the node, and not in the group set in ",
                      GroupSettingOf(policy.level)));
   }
   const api::Route* const route = request.target.route;

@@ -15,7 +15,7 @@ std::optional<std::string> HandledEventsFile::Read() const {
   absl::StatusOr<std::string> body = directory_.Read(StateFile::kHandledEvents);
   if (body.ok()) return *std::move(body);
   if (ErrorCode(body.status()) == codes::kFileMissing) return std::nullopt;
-  Warn("handled_events_lost", body.status());
+  Warn("handled_events_lost", body.status(), "No action is needed.");
   return "";
 }
 
@@ -26,7 +26,9 @@ void HandledEventsFile::Flush() {
   const bool is_retry = std::exchange(has_failed_, !written.ok());
   if (written.ok()) return;
   is_changed_ = true;
-  if (!is_retry) Warn("handled_events_not_written", written);
+  if (is_retry) return;
+  Warn("handled_events_not_written", written,
+       "Make sure that the node can write " + directory_.PathOf(StateFile::kHandledEvents) + ".");
 }
 
 void HandledEventsFile::FlushSoon() {
@@ -43,11 +45,10 @@ void HandledEventsFile::Close() {
   Flush();
 }
 
-void HandledEventsFile::Warn(const std::string& event, const absl::Status& status) const {
+void HandledEventsFile::Warn(const std::string& event, const absl::Status& status,
+                             const std::string& advice) const {
   LogRecord record = StatusRecord(LogLevel::kWarn, event, status);
-  record.fields.emplace_back(
-      "hint", "Handlers may run again for recent user events. Make sure that sottod can write " +
-                  directory_.PathOf(StateFile::kHandledEvents) + ".");
+  record.fields.emplace_back("hint", "Handlers may run again for recent user events. " + advice);
   if (log_) log_(record);
 }
 

@@ -37,7 +37,7 @@ class HandledEventsFile {
   void Close();
 
  private:
-  void Warn(const std::string& event, const absl::Status& status) const;
+  void Warn(const std::string& event, const absl::Status& status, const std::string& advice) const;
 
   const StateDirectory directory_;
   const std::function<std::string()> content_;

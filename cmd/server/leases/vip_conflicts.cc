@@ -94,8 +94,8 @@ std::vector<api::VipConflict> FindVipConflicts(const ClusterState& state, const 
     if (auto conflict = FindVipConflict(rivals, report, i, is_holder && !is_withheld)) {
       conflicts.push_back(*std::move(conflict));
     } else if (is_withheld && !state.ready()) {
-      conflicts.push_back(
-          {address, "sottod does not know yet whether another lock still uses " + Escape(address)});
+      conflicts.push_back({address, "the node does not know yet whether another lock still uses " +
+                                        Escape(address)});
     }
   }
   return conflicts;

@@ -184,7 +184,7 @@ StateEntries VipMonitor::OwnRecords() {
     if (ReportedState(report) == VipCandidate::HOLDER) {
       candidate.set_state(VipCandidate::HOLDER);
     } else if (!Shutdown().empty()) {
-      candidate.set_problem("sottod is shutting down");
+      candidate.set_problem("the node is shutting down");
     } else if (ReportedState(report) == VipCandidate::FAULT) {
       candidate.set_problem(report.problem);
     } else if (!CanGrantLease(leases_)) {

@@ -35,7 +35,7 @@ ProcessReports::ProcessReports(const std::string& state_dir, Clock::time_point n
 
 // A process that exits while sottod is down cannot say so.
 std::string ProcessReports::Report::OverdueCause() const {
-  return is_restored ? "has not reported since sottod started" : "was killed or hangs";
+  return is_restored ? "has not reported since the node started" : "was killed or hangs";
 }
 
 absl::Status ProcessReports::Set(const api::RenderReport& report, Clock::time_point now,
@@ -125,7 +125,7 @@ absl::Status ProcessReports::CheckRoom(AppUser user) const {
   if (of_level < kFilesMax && (!user || of_user < kFilesPerUserMax)) return absl::OkStatus();
   return AdvisedError(
       absl::StatusCode::kResourceExhausted, codes::kApiTooLarge,
-      absl::StrCat("sottod monitors at most ", kFilesMax, " processes per socket and ",
+      absl::StrCat("the node monitors at most ", kFilesMax, " processes per socket and ",
                    kFilesPerUserMax,
                    " per application user; stop another `sotto render` or `sotto vip`"));
 }

@@ -99,7 +99,7 @@ class FrameCursor {
 };
 
 const char* SubscriptionLimitHint(size_t limit) {
-  return limit < kAppSubscriptionsMax ? "; for more, raise sottod's limit of open files" : "";
+  return limit < kAppSubscriptionsMax ? "; for more, raise the node's limit of open files" : "";
 }
 
 }  // namespace

@@ -32,7 +32,7 @@ HttpResponse PublisherProblem(const absl::Status& status) {
 
 absl::Status TooLateToFinish() {
   return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
-                      "sottod has already begun to stop, so subscribers get a gap. Stop sottod "
+                      "the node has already begun to stop, so subscribers get a gap. Stop the node "
                       "only after this call has returned");
 }
 
@@ -120,7 +120,7 @@ absl::Status WatchedPublishers::Close(const StateAdmin& state, const ApiRequest&
   if (found == open_.end()) {
     return AdvisedError(absl::StatusCode::kNotFound, codes::kApiBadRequest,
                         "no open publisher has this id: it was closed, its connection has ended, "
-                        "or sottod has restarted. Open another one if you publish again");
+                        "or the node has restarted. Open another one if you publish again");
   }
   const std::shared_ptr<HttpCall> held = found->second.call.lock();
   End(publisher.id, /*is_clean=*/true);
@@ -171,7 +171,7 @@ void WatchedPublishers::EndDisconnected() {
 }
 
 const char* WatchedPublishers::LimitHint() const {
-  return limit_ < kPublishersMax ? "; for more, raise sottod's limit of open files" : "";
+  return limit_ < kPublishersMax ? "; for more, raise the node's limit of open files" : "";
 }
 
 void WatchedPublishers::AddNotes(std::vector<HealthNote>* notes) const {

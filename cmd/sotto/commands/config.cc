@@ -88,7 +88,7 @@ int CheckFile(Context& context, const ConfigFlags& flags) {
     context.out() << Plural(errors, "error") << ", "
                   << Plural(CountFindings(findings, FindingLevel::kWarning), "warning")
                   << (notes > 0 ? ", " + Plural(notes, "note") : "")
-                  << ". This check did not start sottod.\n";
+                  << ". This check did not start the node.\n";
   } else {
     PrintJsonRows(context, "sotto.findings/1", FindingsJson(findings),
                   {"level", "code", "where", "message", "fix"});
@@ -256,7 +256,7 @@ void AddConfig(Verb& root) {
       .Example("sotto --config a/sottod.toml config init --cluster c --bind 127.0.0.1:7950",
                "Write a/sottod.toml for a node whose certificates are in a/pki")
       .RunWith(InitFile, flags);
-  verb.Sub("check", "Check the configuration without starting sottod")
+  verb.Sub("check", "Check the configuration without starting the node")
       .Details(
           "Reports each problem with its file, line and column. The check changes nothing. The "
           "exit status is 78 for an invalid configuration, and 75 for a temporary problem such as "

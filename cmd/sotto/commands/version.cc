@@ -20,6 +20,13 @@ extern "C" __attribute__((weak)) const char* SottoBundledLibraries();
 namespace sotto::cli {
 namespace {
 
+bool IsNodeEmbedded(const Context& context) {
+  const auto client = context.Client(/*fallback_s=*/1);
+  if (!client.ok()) return false;
+  const auto status = client->Call(api::kGetStatus);
+  return status.ok() && status->data.embedded;
+}
+
 int RunVersion(Context& context) {
   boost::json::object data{{"sotto", std::string(kVersion)},
                            {"sottod", nullptr},
@@ -42,8 +49,10 @@ int RunVersion(Context& context) {
   const boost::json::value envelope = LocalEnvelope("sotto.versions/1", std::move(data));
   return PrintOne(context, envelope, [&](std::ostream& out) {
     out << "sotto " << BuildVersion() << '\n';
-    if (!daemon.version.empty())
-      out << "sottod " << Escape(VersionText(daemon.version, daemon.commit)) << '\n';
+    if (!daemon.version.empty()) {
+      out << (IsNodeEmbedded(context) ? "embedded " : "sottod ")
+          << Escape(VersionText(daemon.version, daemon.commit)) << '\n';
+    }
     for (const std::string& library : libraries) out << "bundled " << library << '\n';
   });
 }

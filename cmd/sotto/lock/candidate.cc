@@ -34,7 +34,7 @@ double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 10
 // sottod answers a renewal or a release only after the voters or the database have answered.
 std::string DescribeLeaseFailure(const absl::Status& status) {
   if (ErrorCode(status) != codes::kDaemonTimeout) return std::string(status.message());
-  return "sottod, the voters or the database did not answer";
+  return "the node, the voters or the database did not answer";
 }
 
 bool IsWorthWaiting(const std::string& code, const LockCandidate::Terms& terms) {

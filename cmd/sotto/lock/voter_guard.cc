@@ -107,8 +107,8 @@ absl::Status CheckVoterLoss(Context& context, VoterLoss loss, bool has_consent,
   };
   if (voters.states.empty() && DeletesVoterState(loss)) {
     return warn(
-        "sottod does not answer, so the other voters were not checked. Locks need a reset if most "
-        "voters lose their state.");
+        "The node does not answer, so the other voters were not checked. Locks need a reset if "
+        "most voters lose their state.");
   }
   if (!voters.states.contains(voters.member) || voters.is_last_member) return absl::OkStatus();
   if (!has_consent && DestroysVoterMajority(voters, loss)) {

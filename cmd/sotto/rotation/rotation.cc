@@ -159,6 +159,9 @@ bool Rotation::Open() {
   record_.store = status_.store.url;
   record_.retire_after_s = order_.retire_after_s.value_or(status_.retire_after_s);
   record_.remark = RotationWarning(status_, order_);
+  record_.needs_only_restart =
+      status_.blocked.code == codes::kSystemsShared &&
+      record_.remark == status_.blocked.code + ": " + status_.blocked.message;
   CountDrops();
   // --yes-lock-out may name a host that only other members know. A wrong name locks out nobody.
   const absl::Status named = CheckNames(status_, "--skip", order_.skip);
@@ -177,7 +180,7 @@ bool Rotation::Open() {
   if (prepared->key.generation == 0) {
     return Stop(RotationEnd::kFailed,
                 CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
-                           "the reply from sottod does not name the new key"));
+                           "the reply from the node does not name the new key"));
   }
   record_.from = prepared->active;
   record_.to = prepared->key;

@@ -66,12 +66,13 @@ enum class RotationEnd { kDone, kStalled, kInterrupted, kFailed };
 // All that is known of the rotation, as it goes on and when it has ended.
 struct RotationRecord {
   std::string cluster;
-  std::string store;     // the daemon's database
-  std::string left_key;  // the LeftKeyWarning of the last look
-  KeyName from, to;      // generation 0 of `to`: nothing was begun
-  std::string kek;       // that wraps the new key in the store; or empty
-  std::string remark;    // what the user is to know of the store: "CODE: …"; or empty
-  bool resumed = false;  // the key was already prepared
+  std::string store;                // the daemon's database
+  std::string left_key;             // the LeftKeyWarning of the last look
+  KeyName from, to;                 // generation 0 of `to`: nothing was begun
+  std::string kek;                  // that wraps the new key in the store; or empty
+  std::string remark;               // what the user is to know of the store: "CODE: …"; or empty
+  bool needs_only_restart = false;  // `remark` only says that another program reads the key
+  bool resumed = false;             // the key was already prepared
   std::vector<std::string> removed_early;  // the retired keys that made room for it
   bool activated = false;
   bool removed = false;

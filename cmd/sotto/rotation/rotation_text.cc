@@ -134,7 +134,8 @@ std::string StateText(const RotationRecord& record, const RotationOrder& order) 
   if (record.activated) return ActiveStateText(record);
   const std::string to = record.to.id, code = ErrorCode(record.status);
   if (record.step == Step::kActivate && code.starts_with("DAEMON_")) {
-    return "every live member has " + to + ", but sottod did not confirm that it activated the key";
+    return "every live member has " + to +
+           ", but the node did not confirm that it activated the key";
   }
   std::string text = "the active key is still " + record.from.id;
   if (order.now) text += ", which has leaked";
@@ -221,7 +222,7 @@ std::string FixText(const RotationProgress& progress) {
            node->member.trouble + "`)";
   }
   if (waiting.empty()) return "find the cause with `sotto keys status`";
-  return "check the sottod log on " + JoinNames(progress.NamesOf(Kind::kWaiting));
+  return "check the node's log on " + JoinNames(progress.NamesOf(Kind::kWaiting));
 }
 
 Complaint ExposedComplaint(const std::vector<std::string>& members) {
@@ -331,7 +332,8 @@ Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& ord
   complaint.exit = kExitPartial;
   if (complaint.code.starts_with("DAEMON_")) {
     EraseLines("do", &complaint);
-    complaint.Add("do", "check the sottod log and start sottod, or use another node with --target");
+    complaint.Add("do",
+                  "check the node's log and start the node, or use another node with --target");
   }
   return complaint.Add("do", "then " + ResumeText(record, order));
 }
@@ -480,10 +482,9 @@ std::string DownHostsText(const RotationRecord& record, bool is_status) {
 
 std::string DoneText(const RotationRecord& record) {
   std::string text = "Done in " + HumanDuration(record.seconds) + ".";
+  if (record.removed)
+    text += " The cluster uses key " + record.to.id + " and rejects all older keys.";
   if (const std::string down = DownHostsText(record); !down.empty()) text += " " + down;
-  if (record.removed) {
-    text += " A host that the cluster no longer knows cannot return with an old key.";
-  }
   for (const auto& [stand, names] :
        Grouped(record.progress.Of(Kind::kSkipped),
                [&](const NodeProgress& node) { return StandText(node.member, Step::kSpread); })) {

@@ -47,15 +47,13 @@ std::vector<const NodeProgress*> DelayingMembers(const RotationProgress& progres
 // What the terminal and the plain view have in common.
 class TextView : public RotationView {
  public:
-  void Begin(const RotationRecord& record) override {
-    Print("", BeginText(record));
-    if (!record.remark.empty()) Print("Warning: ", record.remark);
-  }
+  void Begin(const RotationRecord& record) override { Print("", BeginText(record)); }
 
-  // After a success, DoneText names the hosts that are down.
+  // After a success, the command prints these after the result.
   void End(const RotationRecord& record) override {
-    const std::string down = DownHostsText(record);
-    if (record.end != RotationEnd::kDone && !down.empty()) Print("", down);
+    if (record.end == RotationEnd::kDone) return;
+    if (const std::string down = DownHostsText(record); !down.empty()) Print("", down);
+    if (record.to.generation != 0 && !record.remark.empty()) Print("Warning: ", record.remark);
   }
 
  protected:

@@ -120,7 +120,8 @@ class AddressHolder {
     has_restart_ttl_ = false;
     selector_.Reset();
     terms.check = [this] {
-      if (!reporter_.notice().shutdown.empty()) return NotEligibleError("sottod is shutting down");
+      if (!reporter_.notice().shutdown.empty())
+        return NotEligibleError("the node is shutting down");
       return CheckAddressesAreFree();
     };
     return candidate_.Acquire(terms);
@@ -137,11 +138,12 @@ class AddressHolder {
   bool ReleaseForRetake(Retake retake) {
     candidate_.Release();
     if (!retake.defers_to_successor) {
-      context_.Note(retake.uses_restart_ttl ? "Taking a longer lease, because sottod is restarting."
-                                            : "Returning to the configured TTL.");
+      context_.Note(retake.uses_restart_ttl
+                        ? "Taking a longer lease, because the node is restarting."
+                        : "Returning to the configured TTL.");
       return true;
     }
-    context_.Note("Handing the addresses over, because sottod is shutting down.");
+    context_.Note("Handing the addresses over, because the node is shutting down.");
     candidate_.notifier().Enter("standby");
     return candidate_.signals().Take(HeadStart(kSuccessorHeadStart)) == 0;
   }

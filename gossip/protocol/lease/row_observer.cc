@@ -148,11 +148,13 @@ std::string RowObserver::DescribeGate(Instant now) const {
     const int64_t left_s = std::max<int64_t>((*doubt_since_ + kTtlMax - now).seconds(), 0) + 1;
     return "this node is waiting about " + std::to_string(left_s) +
            " s more, until all earlier leases have expired" +
-           (gate_checked_ ? ". No action is needed" : "");
+           (IsGateOpening(now) ? ". No action is needed" : "");
   }
-  return "this node is waiting for these members to leave, or to run on this database with "
-         "locks.granted_by = \"database\": " +
-         ShortNameList(awaited_);
+  return "this node has not confirmed yet that these members take their locks from this "
+         "database: " +
+         ShortNameList(awaited_) +
+         ". That takes a few seconds after a start. If it lasts, check that each one is reachable "
+         "and has the same store.url and locks.granted_by = \"database\", or remove it";
 }
 
 bool RowObserver::IsGateOpening(Instant now) const {

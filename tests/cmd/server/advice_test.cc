@@ -53,9 +53,10 @@ const SetupRule kSetupRules[] = {
     {NodeSetup::kEmbedded,
      "(systemctl \\w+|journalctl -u|pidof|[Ss]tart|[Rr]eload) sottod|sottod --", ""},
     {NodeSetup::kServerStore, "sqlite3|fuser|For SQLite", ""},
-    {NodeSetup::kDatabaseLocks, "lock voters (set|reset)",
+    {NodeSetup::kDatabaseLocks, "lock voters",
      // These are about voters.
-     "GROUP_HOST_PRIVILEGED LOCK_NO_VOTERS LOCK_VOTERS_EPHEMERAL"},
+     "GROUP_HOST_PRIVILEGED LOCK_CHANGE_BUSY LOCK_CHANGE_UNFINISHED LOCK_MEMBER_UNREACHABLE "
+     "LOCK_NO_VOTERS LOCK_VOTERS_EPHEMERAL LOCK_VOTER_DOWN"},
 };
 
 std::string FixIn(int setup, const CodeInfo& page) {
@@ -101,6 +102,20 @@ TEST(SetupAdviceTest, NoAdviceNamesWhatTheSetupRefuses) {
         EXPECT_FALSE(std::regex_search(std::regex_replace(text, conditional, ""), refused))
             << page.code << " with bit " << rule.bit << ": " << text;
       }
+    }
+  }
+}
+
+TEST(SetupAdviceTest, NoPageCallsAnEmbeddedNodeSottod) {
+  // These pages tell the program sottod from other nodes.
+  const std::regex about_sottod(
+      "only sottod serves|sottod or a program|sottod uses neither|sottod\\.service|For sottod.*");
+  for (const CodeInfo& page : AllCodes()) {
+    if (page.code == "DEMO_NO_SOTTOD") continue;
+    for (const std::string& text :
+         {std::string(page.what), std::string(page.why), FixIn(NodeSetup::kEmbedded, page)}) {
+      EXPECT_THAT(std::regex_replace(text, about_sottod, ""), ::testing::Not(HasSubstr("sottod")))
+          << page.code;
     }
   }
 }

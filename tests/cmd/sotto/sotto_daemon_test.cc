@@ -136,7 +136,7 @@ TEST(Frozen, IsExit6AtTheDeadlineAndNamed) {
     if (i > 0) continue;
     const RunResult post =
         RunSotto({"--target", dir.File("s"), "--timeout", "200ms", "tags", "unset", "a"});
-    EXPECT_TRUE(Has(post.err, "  state   Unknown. sottod received the request")) << post.err;
+    EXPECT_TRUE(Has(post.err, "  state   Unknown. The node received the request")) << post.err;
     EXPECT_TRUE(Has(result.err, "(pid " + pid + ")")) << result.err;
     EXPECT_TRUE(Has(result.err, "The process is stopped")) << result.err;
     EXPECT_TRUE(Has(result.err, "  do      kill -CONT " + pid + "\n")) << result.err;
@@ -549,7 +549,7 @@ class Trigger : public std::stringbuf {
 TEST(Wait, OutlastsADaemonThatIsStillStarting) {
   TempDir dir;
   std::unique_ptr<FakeDaemon> daemon;
-  Trigger text("waiting for sottod on " + dir.File("s"), [&] {
+  Trigger text("waiting for the node on " + dir.File("s"), [&] {
     daemon = std::make_unique<FakeDaemon>(dir.File("s"));
     daemon->Answer("GET /v1/status", StatusWith(3, 2, 2));
   });
@@ -625,7 +625,7 @@ TEST(Wait, UntilTheNodeIsHealthyAndSaysElseWhatIsWrong) {
   EXPECT_EQ(late.exit, 6);
   EXPECT_TRUE(
       Has(late.err, "error WAIT_DEADLINE: timed out after 300ms waiting for a healthy node"));
-  EXPECT_TRUE(Has(late.err, "yellow CERT_ENDS_SOON: ")) << late.err;
+  EXPECT_TRUE(Has(late.err, "warning CERT_ENDS_SOON: ")) << late.err;
 }
 
 // A rolling restart goes on to the next host when this one is back, not when it has begun.

@@ -550,7 +550,7 @@ TEST_F(Files, InitWritesAConfigurationThatChecks) {
   const RunResult shallow = RunSotto({"--config", Config(), "config", "check", "--shallow"});
   EXPECT_EQ(shallow.exit, 0) << shallow.out;
   EXPECT_TRUE(Has(shallow.out, "0 errors, 0 warnings")) << shallow.out;
-  EXPECT_TRUE(Has(shallow.out, ". This check did not start sottod.\n")) << shallow.out;
+  EXPECT_TRUE(Has(shallow.out, ". This check did not start the node.\n")) << shallow.out;
   // Deep: the certificates are not there yet.
   const RunResult deep = RunSotto({"--config", Config(), "config", "check"});
   EXPECT_EQ(deep.exit, 78);
@@ -575,7 +575,7 @@ TEST_F(Files, CheckNamesFileLineAndColumn) {
   EXPECT_EQ(result.exit, 78);
   EXPECT_TRUE(Has(result.out, dir_.File("bad.toml") + ":3:")) << result.out;
   EXPECT_TRUE(Has(result.out, "did you mean \"encryption\"?")) << result.out;
-  EXPECT_TRUE(Has(result.out, ". This check did not start sottod.\n")) << result.out;
+  EXPECT_TRUE(Has(result.out, ". This check did not start the node.\n")) << result.out;
   const RunResult json_result =
       RunSotto({"--config", dir_.File("bad.toml"), "config", "check", "-o", "json"});
   EXPECT_EQ(json_result.exit, 78);

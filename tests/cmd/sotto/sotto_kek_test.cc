@@ -179,7 +179,7 @@ TEST_F(KekVerbs, MembersHaveToHaveLoadedTheKey) {
   answer(kOld, kOld, "core");
   const RunResult other = Kek({"rekey", "--dry-run"}, Both());
   EXPECT_EQ(other.exit, 0) << other.err;
-  EXPECT_TRUE(Has(other.err, "no sottod of this cluster is reachable on this host")) << other.err;
+  EXPECT_TRUE(Has(other.err, "no node of this cluster is reachable on this host")) << other.err;
 
   answer(kBoth, kOld);
   const RunResult skipped = Kek({"rekey", "--skip", "gw-2", "--backup", Path("b")}, Both());

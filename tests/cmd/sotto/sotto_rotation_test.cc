@@ -240,7 +240,7 @@ TEST(Screens, ADaemonThatGoesAway) {
   late.Fail("activate", Unavailable("DAEMON_GONE"), 100);
   const Shown activating = RunIt(late, {}, "plain");
   EXPECT_EQ(activating.exit, 3);
-  EXPECT_THAT(activating.text, HasSubstr("sottod did not confirm that it activated the key"));
+  EXPECT_THAT(activating.text, HasSubstr("the node did not confirm that it activated the key"));
 }
 
 TEST(Screens, Refusals) {

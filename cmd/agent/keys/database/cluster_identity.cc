@@ -101,10 +101,10 @@ absl::Status CheckNoRecentWriter(SqlTransaction& transaction, const std::string&
   if (!has_writer) return absl::OkStatus();
   return AdvisedError(
       absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
-      absl::StrCat(
-          "the other cluster may still use ", transaction.where(),
-          ", because one of its members wrote a row in the last 3 minutes. Nothing was changed. "
-          "Check store.url. If the database is a new copy, try again in 3 minutes"));
+      absl::StrCat("nodes with another CA or key may still use ", transaction.where(),
+                   ", because one of them wrote a row in the last 3 minutes. Nothing was changed. "
+                   "Check store.url. If the database is a new copy, try again in 3 minutes. After "
+                   "a compromise, use `sotto store take-over --compromised`"));
 }
 
 }  // namespace

@@ -334,7 +334,7 @@ KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
   parts_.shared_rows.Describe(&claim);
   parts_.ledger.Describe(&claim);
   const MutexLock lock(mutex_);
-  if (claim.trouble.empty()) claim.trouble = ErrorCode(reports_.write_status);
+  if (claim.trouble.empty() && !reports_.write_status.ok()) claim.trouble = codes::kStateUnwritable;
   return claim;
 }
 

@@ -271,7 +271,7 @@ int RunCheck(Context& context, const CheckFlags& flags) {
   if (data.health.empty()) {
     return FailCheck(context,
                      ComplaintOf(CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
-                                            "sottod's status response has no \"health\" field")));
+                                            "the node's status response has no \"health\" field")));
   }
   // A slow or unreachable database must not prevent the rest of the report.
   std::optional<int64_t> key_age;

@@ -151,7 +151,7 @@ std::string SummaryText(const api::Response<api::Status>& status, const json::ar
     if (count.get_uint64() > 0) text += PlainOf(count) + " " + std::string(state) + "\n";
   }
   for (const api::Finding& finding : data.findings.value_or(std::vector<api::Finding>())) {
-    text += (finding.local ? finding.level : "cluster") + " " + FindingLine(finding) + "\n";
+    text += FindingLabel(finding) + " " + FindingLine(finding) + "\n";
   }
   text += "\nFiles:\n";
   for (const json::value& file : files) text += "  " + PlainOf(file.at("file")) + "\n";

@@ -21,7 +21,7 @@
 #include <tuple>
 #include <vector>
 
-#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "cmd/agent/settings.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
@@ -52,6 +52,8 @@ namespace json = boost::json;
 constexpr int kWholeFrameBytes = 1'232 + 8 + 40;
 constexpr std::string_view kNames =
     "config, sottod, ports, mtu, key, certificates, database, clock";
+// The name of the sottod check for a node in another program.
+constexpr char kEmbeddedCheck[] = "embedded";
 // How many members the ports check pings, and how many it may ask to ping this node.
 constexpr size_t kTcpPingsMax = 16;
 constexpr size_t kReversePingsMax = 3;
@@ -70,6 +72,7 @@ struct Finding {
   std::string error_code;  // of the error that the check met, if any
   // Further problems. The table gives each its own line, and JSON appends them to `text`.
   std::vector<api::Finding> more{};
+  std::string remark{};  // only for the table
 };
 
 struct TcpPath {
@@ -121,6 +124,13 @@ class Doctor {
             {"clock", [this] { return LookAtClock(); }}};
   }
 
+  // The name of a check in the table. JSON and TSV always have `name`.
+  std::string LabelOf(const std::string& name) const {
+    const bool is_embedded = status_ && status_->ok() ? (*status_)->data.embedded
+                                                      : EmbeddedConfigPath(context_).has_value();
+    return name == "sottod" && is_embedded ? kEmbeddedCheck : name;
+  }
+
   // Whether the sottod check has shown a finding with this code.
   bool HasShown(const std::string& code) const {
     return std::ranges::count(shown_, code, &api::Finding::code) > 0;
@@ -157,7 +167,7 @@ class Doctor {
   Finding LookAtDaemon() {
     if (!DaemonStatus().ok()) return FailureOf(context_, DaemonStatus().status());
     const api::Status& data = DaemonStatus()->data;
-    shown_ = *data.findings;
+    shown_ = OwnProblemsFirst(*data.findings);
     std::erase_if(
         shown_, [](const api::Finding& one) { return one.level == "note" && one.command.empty(); });
     if (shown_.empty()) {
@@ -322,6 +332,11 @@ class Doctor {
     }
     std::ranges::sort(untested);
     if (!untested.empty()) finding.text += "; could not test " + JoinWords(untested);
+    if (reached > 0) {
+      finding.remark =
+          "Each tested member logs this test once, as stream_refused with TLS_PEER_CLOSED. That "
+          "line is harmless.";
+    }
     return finding;
   }
 
@@ -513,17 +528,25 @@ Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
 ListView DoctorView(const Doctor& doctor, const json::array& rows, std::vector<Finding> results) {
   for (Finding& result : results) {
     if (!doctor.HasShown(result.error_code)) continue;
-    result = {result.level, "see " + result.error_code + " in the sottod check", {}};
+    result = {result.level,
+              "see " + result.error_code + " in the " + doctor.LabelOf("sottod") + " check",
+              {}};
   }
   ListView view;
-  for (const char* key : {"level", "check"}) {
-    view.fields.push_back({.name = absl::AsciiStrToUpper(key), .text = JsonCells(rows, key)});
-  }
+  const auto level = [results](size_t row) -> std::string {
+    return results[row].level == Level::kWarning ? "WARNING" : WordOf(results[row].level);
+  };
+  const auto label = [&doctor, name = JsonCells(rows, "check")](size_t row) {
+    return doctor.LabelOf(name(row));
+  };
+  view.fields = {{"LEVEL", level, JsonCells(rows, "level")},
+                 {"CHECK", label, JsonCells(rows, "check")}};
   view.fields.push_back({.name = "TEXT",
                          .text = [results](size_t row) { return results[row].text; },
                          .raw = JsonCells(rows, "text")});
   view.notes = [results](size_t row) {
     std::vector<std::string> lines;
+    if (!results[row].remark.empty()) lines.push_back(results[row].remark);
     if (!results[row].fix.empty()) lines.push_back("do  " + results[row].fix);
     for (const api::Finding& one : results[row].more) {
       lines.push_back("and " + FindingLine(one));
@@ -532,6 +555,14 @@ ListView DoctorView(const Doctor& doctor, const json::array& rows, std::vector<F
     return lines;
   };
   return view;
+}
+
+// `only` is the value of --only.
+bool IsChosen(const std::string& name, const std::string& only) {
+  const auto has = [&](const std::string& word) {
+    return absl::StrContains("," + only + ",", "," + word + ",");
+  };
+  return only.empty() || has(name) || (name == "sottod" && has(kEmbeddedCheck));
 }
 
 int Examine(Context& context, const std::string& only) {
@@ -558,10 +589,7 @@ int Examine(Context& context, const std::string& only) {
   bool is_daemon_lost = false;
   const auto begin = std::chrono::steady_clock::now();
   for (const Check& check : checks) {
-    if (client.ok() && !only.empty() &&
-        ("," + only + ",").find("," + std::string(check.name) + ",") == std::string::npos) {
-      continue;
-    }
+    if (client.ok() && !IsChosen(check.name, only)) continue;
     Finding& finding = results.emplace_back(RunDoctorCheck(check, &is_daemon_lost));
     std::string text = finding.text;
     for (const api::Finding& one : finding.more) text += "; " + FindingLine(one);

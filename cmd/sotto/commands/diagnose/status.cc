@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
@@ -36,10 +37,14 @@ std::string HealthText(const api::Status& data) {
     return absl::StrCat(health, " ", names_cause ? own->cause : own->code, ", ",
                         Plural(findings.size(), "finding"));
   }
-  const auto problems = std::ranges::count_if(
-      findings, [](const api::Finding& one) { return one.level != "note" && one.cause.empty(); });
+  const auto is_problem = [](const api::Finding& one) {
+    return one.level != "note" && one.cause.empty();
+  };
+  const auto problems = std::ranges::count_if(findings, is_problem);
   if (problems == 0) return health + ", " + Plural(findings.size(), "note");
-  return health + ", but the cluster has " + Plural(static_cast<size_t>(problems), "problem");
+  return absl::StrCat(
+      health, " here; elsewhere in the cluster: ", std::ranges::find_if(findings, is_problem)->code,
+      problems > 1 ? absl::StrCat(" and ", problems - 1, " more") : "");
 }
 
 const char* ColorOf(const std::string& health) {
@@ -56,14 +61,16 @@ std::string DropsLine(const api::FrameCounts& frames) {
   return HumanCount(DropsOf(frames)) + " dropped" + (reasons.empty() ? "" : reasons + ")");
 }
 
-std::string MembersText(const api::Status& data) {
-  std::string text = CountsText(data.members);
-  const api::Views& views = data.views;
-  text.resize(std::max<size_t>(text.size() + 4, 38), ' ');
-  const uint64_t known = views.known;
-  if (known == 0) return text + "no other member has reported its view yet";
-  return text + "views agree: " + std::to_string(views.agree) + " of " + std::to_string(known) +
-         " (digest " + views.set_hash.substr(0, 4) + ")";
+std::string MembersText(const Context& context, const api::Status& data) {
+  api::MemberCounts counts = data.members;
+  if (const auto client = context.Client(); client.ok() && counts.dead + counts.left > 0) {
+    const auto listed = client->Call(api::kGetMembers);
+    if (listed.ok()) counts = ListedCounts(counts, listed->data);
+  }
+  std::string text = CountsText(counts);
+  const std::string views = ViewsText(data);
+  if (!views.empty()) text.resize(std::max<size_t>(text.size() + 4, 38), ' ');
+  return text + views;
 }
 
 std::string KeyInUseText(const api::KeyInUse& key) {
@@ -77,13 +84,17 @@ std::string KeyInUseText(const api::KeyInUse& key) {
   return text;
 }
 
-std::string StoreText(const api::StoreStatus& store) {
+std::string StoreText(const api::Status& data) {
+  const api::StoreStatus& store = data.store;
   std::string text = store.url;
   if (store.ok) {
     text += "  ok";
     if (const auto ms = store.read_ms) text += ", " + HumanDuration(*ms / 1e3);
   } else {
-    text += "  " + store.code + ": " + store.message;
+    const bool is_below = std::ranges::any_of(*data.findings, [&](const api::Finding& one) {
+      return one.local && one.code == store.code && absl::StrContains(one.text, store.message);
+    });
+    text += "  " + store.code + (is_below ? " (see below)" : ": " + store.message);
   }
   const auto age = store.last_read_s_ago;
   return text + (age ? ", last read " + HumanDuration(*age) + " ago" : ", never read");
@@ -127,20 +138,19 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
     out << start << Escape(text) << '\n';
   };
   const api::FrameCounts& frames = data.frames;
-  line("members", MembersText(data));
+  line("members", MembersText(context, data));
   line("key", KeyInUseText(data.key));
   line("messages", HumanCount(frames.received) + " in, " + HumanCount(frames.sent) + " out, " +
                        DropsLine(frames));
-  line("database", StoreText(data.store));
+  line("database", StoreText(data));
   line("TLS", CertificateText(data.certificate));
   const std::vector<api::Handler>& handlers = data.handlers;
   if (!handlers.empty()) line("handlers", HandlersText(handlers));
   const uint64_t pid = data.pid;
   line(data.embedded ? "embedded" : "sottod",
        data.version + ", pid " + std::to_string(pid) + ", up " + HumanDuration(data.up_s));
-  for (const api::Finding& finding : *data.findings) {
-    std::string text =
-        Escape((finding.local ? finding.level : "cluster") + " " + FindingLine(finding));
+  for (const api::Finding& finding : OwnProblemsFirst(*data.findings)) {
+    std::string text = Escape(FindingLabel(finding) + " " + FindingLine(finding));
     if (!finding.command.empty()) text += "\n  do  " + Escape(RemedyLine(finding));
     out << text << '\n';
   }

@@ -14,6 +14,7 @@
 #include "absl/strings/str_format.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/members/event_text.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/complaint.h"
@@ -68,7 +69,7 @@ std::string TrafficText(const Look& look, const std::optional<Look>& before) {
   const api::FrameCounts& now = look.status.data.frames;
   if (!before) {
     return "messages " + HumanCount(now.received) + " in, " + HumanCount(now.sent) + " out, " +
-           HumanCount(DropsOf(now)) + " dropped since sottod started";
+           HumanCount(DropsOf(now)) + " dropped since the node started";
   }
   const api::FrameCounts& then = before->status.data.frames;
   const double seconds =
@@ -90,7 +91,7 @@ std::vector<std::string> HeadLines(const Look& look, const std::optional<Look>& 
   const api::Status& data = look.status.data;
 
   const api::Standing& standing = data.standing;
-  const api::Views& views = data.views;
+  const std::string views = ViewsText(data);
   const api::KeyInUse& key = data.key;
   const std::string& time = look.status.as_of;
   std::string head = data.cluster + ", seen from " + look.status.observer + " at " +
@@ -99,8 +100,8 @@ std::vector<std::string> HeadLines(const Look& look, const std::optional<Look>& 
   const size_t at = columns > 10 ? std::min<size_t>(static_cast<size_t>(columns) - 10, 60) : 60;
   head.resize(std::max(head.size() + 3, at), ' ');
   std::vector<std::string> lines = {head + absl::AsciiStrToUpper(data.health)};
-  lines.push_back(CountsText(data.members) + "   views agree " + std::to_string(views.agree) +
-                  " of " + std::to_string(views.known) + "   slowdown " +
+  lines.push_back(CountsText(ListedCounts(data.members, look.members.data)) +
+                  (views.empty() ? "" : "   " + views) + "   slowdown " +
                   std::to_string(standing.health_score) + " of 8   send queue " +
                   std::to_string(standing.broadcasts_queued));
   lines.push_back("key " + key.id + " " + key.algorithm + " generation " +
@@ -108,7 +109,7 @@ std::vector<std::string> HeadLines(const Look& look, const std::optional<Look>& 
   lines.push_back(TrafficText(look, before));
   const auto& notes = data.notes;
   for (size_t i = 0; i < notes.size() && i < kNotesMax; ++i) {
-    lines.push_back(notes[i].level + " " + notes[i].code + ": " + notes[i].text);
+    lines.push_back(LevelName(notes[i].level) + " " + notes[i].code + ": " + notes[i].text);
   }
   if (notes.size() > kNotesMax) {
     lines.push_back("… and " + Plural(notes.size() - kNotesMax, "note") + " more: sotto status");
@@ -141,7 +142,7 @@ std::vector<std::string> MemberLines(const api::Response<std::vector<api::Member
                        : state == "dead"  ? "red"
                                           : ""},
                {SecondsText(row->since_s), ""},
-               {SecondsText(row->rtt_s), ""},
+               {RoundTripText(*row), ""},
                {addresses.empty() ? "" : Escape(addresses[0]), ""},
                {Escape(TagsText(row->tags)), ""}});
   }

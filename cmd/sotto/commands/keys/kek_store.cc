@@ -173,8 +173,8 @@ void PrintCheck(std::ostream& out, const KekSurvey& survey,
     out << "cannot decrypt " << trouble.where << ": " << Escape(Describe(trouble.status)) << '\n';
   }
   if (!holders) {
-    out << "Cannot check which KEKs the members have loaded: no sottod of this cluster is "
-           "reachable on this host.\n";
+    out << "Cannot check which KEKs the members have loaded: no node of this cluster is reachable "
+           "on this host.\n";
     return;
   }
   for (const KekUsage& usage : survey.keks) {
@@ -255,7 +255,7 @@ absl::StatusOr<RekeyReport> Change(Context& context, const KekStoreFlags& flags,
     }
     if (holders) return holders->Check(keks, flags.skip);
     context.Note("Cannot check that every member has loaded KEK " + ToString(keks.front()) +
-                 ": no sottod of this cluster is reachable on this host.");
+                 ": no node of this cluster is reachable on this host.");
     return absl::OkStatus();
   };
   params.progress = [&progress](std::string_view step) {

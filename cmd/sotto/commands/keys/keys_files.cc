@@ -152,9 +152,9 @@ absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context) {
   auto state = NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name);
   if (ErrorCode(state.status()) != codes::kStateInUse) return state;
   return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
-                             "this key was removed from this host earlier, and the running sottod "
+                             "this key was removed from this host earlier, and the running node "
                              "would keep rejecting it"),
-                  "do", "Stop sottod, run this command again, then start sottod.");
+                  "do", "Stop the node, run this command again, then start the node.");
 }
 
 // The host gives up its own key for that of the others.

@@ -164,7 +164,9 @@ std::string ShortDetail(const api::KeyChange& row) {
     const std::string text = absl::StrReplaceAll(FullDetail(row), {{" at " + row.origin->at, ""}});
     return text.substr(0, text.find("; imported from the row"));
   }
-  std::string by = "by " + ShortActor(row);
+  // The leader or another member finishes a change that someone else has started.
+  const bool is_automatic = row.actor.starts_with("leader (") || row.actor.starts_with("member (");
+  std::string by = (is_automatic ? "automatically, on " : "by ") + ShortActor(row);
   if (row.action == "adopt" || row.detail.empty()) return by;
   if (row.action != "activate") return by + "; " + row.detail;
   // The first clause only names the previous key.

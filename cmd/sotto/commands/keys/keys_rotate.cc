@@ -16,6 +16,7 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
+#include "cmd/sotto/progress.h"
 #include "cmd/sotto/rotation/rotation.h"
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "cmd/sotto/rotation/rotation_view.h"
@@ -138,6 +139,12 @@ RotationRecord Watch(Context& context, KeyCalls& calls, const RotationOrder& ord
   return Rotation(&calls, &pause, view.get(), order).Run();
 }
 
+std::string NextStepText(const RotationRecord& record) {
+  if (!record.needs_only_restart) return "Warning: " + record.remark;
+  return "Another program also uses the table Systems, and may still have the old key "
+         "(SYSTEMS_SHARED; `sotto keys status` has the details). Restart that program now.";
+}
+
 int Finish(Context& context, const ApiClient& client, const RotationRecord& record,
            const RotationOrder& order) {
   if (record.end != RotationEnd::kDone) return context.Fail(RotationComplaint(record, order));
@@ -146,11 +153,16 @@ int Finish(Context& context, const ApiClient& client, const RotationRecord& reco
   if (!record.left_key.empty()) warnings.push_back(record.left_key);
   json::object data = RotationJson(record);
   if (!warnings.empty()) data["keys_left"] = ArrayFrom(warnings);
-  return PrintOne(context, LocalEnvelope("sotto.key_rotation/1", data), [&](std::ostream& /*out*/) {
+  const json::value envelope = LocalEnvelope("sotto.key_rotation/1", data);
+  const int exit = PrintOne(context, envelope, [&](std::ostream& /*out*/) {
     if (context.flags().quiet) return;
     PrintWrapped(context, "", DoneText(record));
     for (const std::string& warning : warnings) PrintWrapped(context, "Warning: ", warning);
   });
+  context.out().flush();
+  if (!record.remark.empty() && ProgressModeOf(context) != ProgressMode::kJson)
+    NoteWrapped(context, NextStepText(record));
+  return exit;
 }
 
 absl::StatusOr<int> RunRotate(Context& context, const KeysRotateFlags& flags) {

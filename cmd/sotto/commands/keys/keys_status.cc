@@ -186,6 +186,20 @@ const char* DisagreementText(const KeyStatus& status) {
                                                       : "   SOME KEYS ARE UNKNOWN";
 }
 
+// Only the last key that outlasts its time says why.
+std::vector<std::string> RetiredKeyLines(const KeyStatus& status) {
+  std::vector<std::string> lines;
+  std::vector<size_t> kept;
+  for (const RetiringKey& old : status.retiring) {
+    lines.push_back(KeyText(old.key));
+    if (old.retire_at.empty()) continue;
+    lines.back() += ", accepted until " + MinuteText(old.retire_at);
+    if (!DownHostsKeeping(status, old.key.generation).empty()) kept.push_back(lines.size() - 1);
+  }
+  for (const size_t i : kept) lines[i] += i == kept.back() ? kKeptForDownHosts : " or later";
+  return lines;
+}
+
 void PrintStatus(Context& context, const KeyStatus& status, const api::KeyInUse& in_use,
                  std::ostream& out) {
   const auto line = [&](const char* label, const std::string& text) {
@@ -213,13 +227,7 @@ void PrintStatus(Context& context, const KeyStatus& status, const api::KeyInUse&
                  (status.next.automatic ? "; will be activated automatically"
                                         : "; `sotto keys rotate` activates it"));
   }
-  for (const RetiringKey& old : status.retiring) {
-    const char* const kept =
-        DownHostsKeeping(status, old.key.generation).empty() ? "" : kKeptForDownHosts;
-    line("retired",
-         KeyText(old.key) +
-             (old.retire_at.empty() ? "" : ", accepted until " + MinuteText(old.retire_at) + kept));
-  }
+  for (const std::string& text : RetiredKeyLines(status)) line("retired", text);
   line("schedule", NextRotationText(status));
   if (context.format() == Format::kWide) {
     line("", "this node accepts an old key for " +

@@ -145,7 +145,7 @@ absl::StatusOr<int> RunCopy(Context& context, const StoreCommandFlags& flags) {
   }
   // As it was given: with user and parameters. A URL with a password is none (store_url.h).
   context.Note("Next, on one node at a time: set store.url = " + QuoteToml(to) +
-               " (and store.password_file if the database needs a password), restart sottod, and "
+               " (and store.password_file if the database needs a password), restart the node, and "
                "run `sotto wait --healthy`.");
   context.Note("The old database keeps the keys, in ClusterKeys and in the Systems row " +
                copied.source_row +

@@ -27,7 +27,7 @@ constexpr EventWord kWords[] = {
     {"minority", "This node can reach fewer than half of the members it knew."},
     {"reconnected", "This node recovered from isolated, minority or sends_refused."},
     {"paused",
-     "This sottod was suspended or starved of CPU. It ignores the timeouts that passed meanwhile."},
+     "This node was suspended or starved of CPU. It ignores the timeouts that passed meanwhile."},
     {"name_conflict", "Another process uses this node's name, so this node stopped sending."},
     {"sends_refused",
      "This host blocks the node's outgoing UDP packets. A blocked probe does not make a member "
@@ -56,13 +56,14 @@ constexpr EventWord kWords[] = {
 
 std::span<const EventWord> EventWords() { return kWords; }
 
-std::string ShownPayload(const api::Payload& said) {
+std::string ShownPayload(const api::Payload& said, bool is_tsv) {
   if (!said.payload) {
     const std::string& coded = said.payload_base64;
     return coded.empty() ? "" : " (base64) " + coded;
   }
   std::string text = *said.payload;
   while (!text.empty() && text.back() == '\n') text.pop_back();
+  if (!is_tsv && text.find('"') != std::string::npos) return " " + ShellQuote(text);
   return text.empty() ? "" : " \"" + text + "\"";
 }
 
@@ -75,10 +76,15 @@ std::string DaemonsWords(const api::Event& event) {
 
 }  // namespace
 
-std::string SaidText(const api::Event& event) {
+std::string SaidText(const api::Event& event, bool is_tsv) {
   if (std::string words = DaemonsWords(event); !words.empty()) return words;
   const std::string& name = event.message.name;
-  return name.empty() ? "" : name + ShownPayload(event.message.content);
+  return name.empty() ? "" : name + ShownPayload(event.message.content, is_tsv);
+}
+
+std::string ShownDetail(const api::Event& event) {
+  const bool needs_words = event.event == "reaped" && event.detail.empty();
+  return needs_words ? "removed from the member list" : event.detail;
 }
 
 std::string EventLine(const api::Event& event) {
@@ -90,7 +96,7 @@ std::string EventLine(const api::Event& event) {
   if (!event.by.empty()) line += " by " + absl::StrJoin(event.by, ", ");
   if (!said.empty()) line += " " + said;
   if (event.message.replayed) line += " (replayed)";
-  const std::string& detail = event.detail;
+  const std::string detail = ShownDetail(event);
   if (!detail.empty() && detail != said) line += ": " + detail;
   return Escape(line);
 }

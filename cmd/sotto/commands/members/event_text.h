@@ -17,10 +17,12 @@ struct EventWord {
 std::span<const EventWord> EventWords();
 
 // ` "v7"` of something with a payload; ` (base64) AP8=` where it is no text; empty if it is empty.
-std::string ShownPayload(const api::Payload& said);
+std::string ShownPayload(const api::Payload& said, bool is_tsv = false);
 
 // `deploy "v7"` of a program's event, `says it evicted gw-3` of a daemon's; empty of any other.
-std::string SaidText(const api::Event& event);
+std::string SaidText(const api::Event& event, bool is_tsv = false);
+// The event's detail. It also explains an event whose name is jargon.
+std::string ShownDetail(const api::Event& event);
 
 // "13:58:02.114  gw-3 suspected by gw-2", fit for a terminal.
 std::string EventLine(const api::Event& event);

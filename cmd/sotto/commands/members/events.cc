@@ -111,22 +111,25 @@ absl::StatusOr<EventPage> Fetch(const ApiClient& client, const EventsFlags& flag
   return envelope;
 }
 
-std::string DetailText(const api::Event& event) {
-  const std::string said = SaidText(event);
-  // The mark comes first, because a long payload is cut off.
+std::string DetailText(const api::Event& event, bool is_tsv) {
+  const std::string said = SaidText(event, is_tsv);
   if (event.message.replayed) return "(replayed) " + said;
-  return said.empty() ? event.detail : said;
+  if (!said.empty()) return said;
+  return is_tsv ? event.detail : ShownDetail(event);
 }
 
 ListView EventsView(const std::vector<api::Event>& rows) {
   const auto by = [](const api::Event& event) { return absl::StrJoin(event.by, ","); };
+  const auto detail = [&rows](bool is_tsv) {
+    return Cells(rows, [is_tsv](const api::Event& event) { return DetailText(event, is_tsv); });
+  };
   ListView view;
   view.fields = {{.name = "SEQ", .text = Cells(rows, &api::Event::seq), .right = true},
                  {"TIME", Cells(rows, &api::Event::t)},
                  {"EVENT", Cells(rows, &api::Event::event)},
                  {"MEMBER", Cells(rows, &api::Event::member)},
                  {"BY", Cells(rows, by)},
-                 {.name = "DETAIL", .text = Cells(rows, DetailText), .cut = true}};
+                 {.name = "DETAIL", .text = detail(false), .raw = detail(true), .wraps = true}};
   view.empty = "No events.";
   return view;
 }
@@ -139,7 +142,9 @@ void PrintFollowed(Context& context, const json::value& event) {
     context.out() << EventLine(rows[0]) << '\n';
   } else {
     std::vector<std::string> cells;
-    for (const Field& field : EventsView(rows).fields) cells.push_back(EscapeTsv(field.text(0)));
+    for (const Field& field : EventsView(rows).fields) {
+      cells.push_back(EscapeTsv(field.raw ? field.raw(0) : field.text(0)));
+    }
     context.out() << absl::StrJoin(cells, "\t") << '\n';
   }
 }

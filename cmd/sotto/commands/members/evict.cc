@@ -276,7 +276,6 @@ absl::StatusOr<int> RunEvict(Context& context, const EvictFlags& flags) {
                                       : "Evicted " + flags.name) +
                     ". " + std::to_string(confirmed) + " of " + Plural(live, "live member") +
                     " confirmed it.");
-  if (!flags.access_removed) NoteWhatIsLeft(context, flags.name, data);
   const EvictionStage stage = JudgeEviction(data).stage;
   const bool may_rotate = !flags.keep_key && stage > EvictionStage::kSpreading;
   if (exit == kExitOk && may_rotate && flags.access_removed) {
@@ -286,6 +285,7 @@ absl::StatusOr<int> RunEvict(Context& context, const EvictFlags& flags) {
   if (exit == kExitOk && may_rotate && flags.access_removed) {
     exit = CheckAccessIsGone(context, client, flags.name);
   }
+  if (!flags.access_removed) NoteWhatIsLeft(context, flags.name, data);
   if (stage == EvictionStage::kDone) return exit;
   const int partial = context.Fail(UnconfirmedComplaint(flags, data));
   return exit == kExitOk ? partial : exit;

@@ -35,14 +35,13 @@ std::vector<Field> MemberFields(const std::vector<api::Member>& rows) {
     return row.state == "suspect" ? "yellow" : row.state == "dead" ? "red" : "";
   };
   const auto since = [](const Row& row) { return HumanDuration(row.since_s); };
-  const auto rtt = [](const Row& row) { return SecondsText(row.rtt_s); };
   const auto tags = [](const Row& row) { return TagsText(row.tags); };
   const auto incarnation = [](const Row& row) { return IncarnationText(row.incarnation); };
   return {{"NODE", Cells(rows, name), Cells(rows, &Row::name)},
           {"ADDRESS", Cells(rows, addresses)},
           {.name = "STATE", .text = Cells(rows, &Row::state), .color = Cells(rows, color)},
           {"SINCE", Cells(rows, since), Cells(rows, &Row::since_s)},
-          {"RTT", Cells(rows, rtt), Cells(rows, &Row::rtt_s)},
+          {"RTT", Cells(rows, RoundTripText), Cells(rows, &Row::rtt_s)},
           {.name = "TAGS", .text = Cells(rows, tags), .cut = true},
           {.name = "INCARNATION", .text = Cells(rows, incarnation), .wide = true},
           {.name = "BOOT", .text = Cells(rows, &Row::boot_id), .wide = true},
@@ -184,6 +183,36 @@ std::string CountsText(const api::MemberCounts& counts) {
                       " dead, ", counts.left, " left");
 }
 
+api::MemberCounts ListedCounts(api::MemberCounts counts, const std::vector<api::Member>& listed) {
+  const auto count = [&](const std::string& state) {
+    return static_cast<uint64_t>(std::ranges::count(listed, state, &api::Member::state));
+  };
+  counts.dead = std::min(counts.dead, count("dead"));
+  counts.left = std::min(counts.left, count("left"));
+  return counts;
+}
+
+std::string ViewsText(const api::Status& status) {
+  const api::Views& views = status.views;
+  const uint64_t others =
+      std::max(status.members.alive + status.members.suspect, views.known + 1) - 1;
+  if (others == 0) return "";
+  std::vector<std::string> rest;
+  if (views.known > views.agree) {
+    const uint64_t differing = views.known - views.agree;
+    rest.push_back(absl::StrCat(differing, differing == 1 ? " differs" : " differ"));
+  }
+  if (others > views.known) rest.push_back(absl::StrCat(others - views.known, " not compared yet"));
+  return absl::StrCat(views.agree, " of ", others, others == 1 ? " other agrees" : " others agree",
+                      rest.empty() ? "" : " (" + absl::StrJoin(rest, ", ") + ")");
+}
+
+std::string RoundTripText(const api::Member& member) {
+  if (!member.rtt_s) return member.state == "alive" && !member.self ? "unmeasured" : "";
+  // The API rounds down to a tenth of a millisecond.
+  return *member.rtt_s == 0 ? "<0.1ms" : HumanDuration(*member.rtt_s);
+}
+
 uint64_t DropsOf(const api::FrameCounts& frames) {
   uint64_t sum = 0;
   for (const auto& [reason, count] : frames.dropped) sum += count;
@@ -222,7 +251,7 @@ void PrintMember(const api::Member& member, std::ostream& out) {
   line("state", member.state + " for " + SecondsText(member.since_s));
   for (const std::string& note : NotesOf(member)) line("", note);
   line("addresses", absl::StrJoin(member.addresses, ", "));
-  line("round trip", SecondsText(member.rtt_s));
+  line("round trip", RoundTripText(member));
   line("tags", TagsText(member.tags));
   line("incarnation", IncarnationText(member.incarnation) + " (boot number, counter)");
   line("boot id", member.boot_id);

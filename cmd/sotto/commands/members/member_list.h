@@ -21,6 +21,11 @@ std::string IncarnationText(const api::Incarnation& incarnation);
 std::string SecondsText(std::optional<double> seconds);
 // "3 alive, 0 suspect, 1 dead, 0 left".
 std::string CountsText(const api::MemberCounts& counts);
+// The status also counts the dead and departed members that `listed`, the member list, has dropped.
+api::MemberCounts ListedCounts(api::MemberCounts counts, const std::vector<api::Member>& listed);
+// "1 of 3 others agree (2 not compared yet)". Empty if the node is alone.
+std::string ViewsText(const api::Status& status);
+std::string RoundTripText(const api::Member& member);
 // The dropped messages, for all reasons together.
 uint64_t DropsOf(const api::FrameCounts& frames);
 

@@ -38,7 +38,7 @@ absl::StatusOr<int> ChangeTags(Context& context, const api::TagsRequest& body) {
   const int exit = PrintTags(context, envelope);
   if (!body.persist) {
     context.Note(
-        "This change is temporary: it ends when sottod restarts. Add --persist to keep it.");
+        "This change is temporary: it ends when the node restarts. Add --persist to keep it.");
   }
   return exit;
 }
@@ -70,7 +70,7 @@ absl::StatusOr<int> UnsetTags(Context& context, const std::vector<std::string>& 
 void AddTags(Verb& root) {
   const auto words = std::make_shared<std::vector<std::string>>();
   const auto persist = std::make_shared<bool>(false);
-  const std::string persist_help = "Keep the change when sottod restarts";
+  const std::string persist_help = "Keep the change when the node restarts";
   Verb verb = root.Sub("tags", "Show or change this node's tags")
                   .Details(
                       "Tags are KEY=VALUE labels that all members can see. A change is temporary "

@@ -181,7 +181,7 @@ class TopicPublisher {
     const auto response = Post(std::exchange(batch_, {}));
     if (survives_restarts_ && ErrorCode(response.status()) == codes::kDaemonGone) {
       context_.err()
-          << "warning: sottod exited before it confirmed some messages; they may be lost\n";
+          << "warning: the node exited before it confirmed some messages; they may be lost\n";
       unconfirmed_ = response.status();
       return absl::OkStatus();
     }
@@ -345,8 +345,8 @@ void AddTopic(Verb& root) {
       .Example("sotto topic publish cache user/17", "Publish one message");
   verb.Sub("publish", "Publish a message, or each line of standard input")
       .Details(
-          "While it reads lines, it waits up to 30 s (or --timeout) for a sottod that restarts. "
-          "If it ends before its input does, subscribers get a gap.")
+          "While it reads lines, it waits up to 30 s (or --timeout) for a node that restarts. If "
+          "it ends before its input does, subscribers get a gap.")
       .Word("TOPIC", &flags->name, true, "Name of the topic, such as cache or app/sessions")
       .Word("MESSAGE", &flags->message, false, "The message (default: each line of standard input)")
       .Text("--file", &flags->file, "FILE",

@@ -12,6 +12,7 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/render.h"
@@ -101,7 +102,7 @@ std::vector<std::string> FaultsOf(const api::Status& data) {
   for (const char* level : {"red", "yellow"}) {
     for (const api::Note& note : data.notes) {
       if (note.level != level) continue;
-      faults.push_back(level + (" " + note.code) + ": " + note.text);
+      faults.push_back(LevelName(level) + " " + note.code + ": " + note.text);
     }
   }
   return faults;
@@ -273,7 +274,7 @@ absl::StatusOr<int> RunWait(Context& context, WaitFlags flags) {
     }
     const std::string text =
         failed.ok() ? "waiting for " + JoinWords(standing.missing) + ": " + standing.text
-                    : "waiting for sottod on " + client.socket_path();
+                    : "waiting for the node on " + client.socket_path();
     json::array missing;
     for (const std::string& phrase : standing.missing) missing.emplace_back(phrase);
     progress.Update(text, {{"step", "wait"}, {"missing", std::move(missing)}, {"text", text}});

@@ -11,7 +11,9 @@
 #include "cmd/agent/diagnostics/finding_reporter.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/network.h"
+#include "cmd/agent/findings/setup_advice.h"
 #include "cmd/agent/hosts/member_support.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/state/state_update.h"
 
@@ -260,6 +262,28 @@ TEST_F(FindingListTest, AnUnreadableSharedDatabaseExplainsALockout) {
     EXPECT_THAT(one.text + one.remedy, ::testing::Not(HasSubstr("join")));
   status_.store.is_shared = false;  // its own database would not have the key
   EXPECT_EQ(List().at(0).command, "sotto invite n0");
+}
+
+TEST_F(FindingListTest, AFailedDatabaseExplainsOnlyTheLocksThatItGrants) {
+  Warn("LOCK_NO_MAJORITY");
+  status_.store = {.ok = false, .code = "DB_REFUSED", .message = "refused"};
+  EXPECT_THAT(Lines(), ElementsAre("DB_REFUSED", "LOCK_NO_MAJORITY"));
+  EXPECT_EQ(List()[1].text, "text");
+  status_.setup = NodeSetup::kDatabaseLocks;
+  EXPECT_THAT(Lines(), ElementsAre("DB_REFUSED", "LOCK_NO_MAJORITY from DB_REFUSED"));
+  EXPECT_THAT(List()[1].text, HasSubstr("until the database recovers"));
+}
+
+TEST_F(FindingListTest, AReadOnlyDatabaseIsNotBlamedOnTheDisk) {
+  status_.setup = NodeSetup::kServerStore;
+  status_.unmet = {StateNotWritten(
+      "n0", CodedError(absl::StatusCode::kUnavailable, "DB_READ_ONLY", "read-only"))};
+  EXPECT_THAT(status_.unmet[0].message, ::testing::Not(HasSubstr("disk")));
+  Warn("STATE_UNWRITABLE");
+  EXPECT_EQ(List().at(0).command, "sotto explain DB_READ_ONLY");
+  status_.lasting_notes.push_back({"DB_READ_ONLY", NoteLevel::kNote, "read-only"});
+  EXPECT_THAT(Lines(), ElementsAre("DB_READ_ONLY", "STATE_UNWRITABLE from DB_READ_ONLY"));
+  EXPECT_EQ(List()[0].level, NoteLevel::kYellow);
 }
 
 TEST_F(FindingListTest, ALimitedHostIsToldWhereToRunARemedy) {
