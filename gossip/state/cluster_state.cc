@@ -1,9 +1,11 @@
 #include "gossip/state/cluster_state.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -12,6 +14,7 @@
 #include "gossip/state/last_run_key.h"
 #include "gossip/state/lookup_rule.h"
 #include "gossip/state/placement.h"
+#include "gossip/state/service_index.h"
 #include "gossip/state/state_update.h"
 
 namespace sotto {
@@ -66,18 +69,38 @@ bool HaveSameInstances(const StateDocument& a, const StateDocument& b) {
          ServiceRecordsIn(*a.entries) == ServiceRecordsIn(*b.entries);
 }
 
-// Skips invalid records, unusable addresses, and records beyond the limit.
-std::vector<ServiceInstance> InstancesIn(const StateDocument& document) {
-  std::vector<ServiceInstance> instances;
+// Skips invalid records, unusable addresses, and records beyond the limit. It reuses the pointer of
+// an equal instance in `known`, which tells the index that this instance has not changed.
+ServiceIndex::Instances InstancesIn(const StateDocument& document,
+                                    const ServiceIndex::Instances& known) {
+  ServiceIndex::Instances instances;
   for (const auto& [key, record] : ServiceRecordsIn(*document.entries)) {
     const std::string_view id = std::string_view(key).substr(kServiceKeyPrefix.size());
     std::optional<Service> service = DecodeServiceRecord(id, record);
     if (!service) continue;
     ServiceInstance instance = MakeInstance(*std::move(service), document);
-    if (IsUsableHere(instance.endpoint, document)) instances.push_back(std::move(instance));
+    if (!IsUsableHere(instance.endpoint, document)) continue;
+    const auto same =
+        std::ranges::find_if(known, [&instance](const auto& one) { return *one == instance; });
+    instances.push_back(
+        same != known.end() ? *same : std::make_shared<ServiceInstance>(std::move(instance)));
     if (instances.size() == kServicesMax) break;
   }
   return instances;
+}
+
+void AppendMissing(const ServiceIndex::Instances& from, const ServiceIndex::Instances& in,
+                   ServiceIndex::Instances* missing) {
+  if (from == in) return;
+  for (const auto& one : from) {
+    if (std::ranges::find(in, one) == in.end()) missing->push_back(one);
+  }
+}
+
+void SortInstances(std::vector<const ServiceInstance*>& instances) {
+  std::ranges::sort(instances, {}, [](const ServiceInstance* instance) {
+    return std::tie(instance->service.name, instance->member, instance->service.id);
+  });
 }
 
 bool IsEntryAllowed(const GroupRule& rule, std::string_view key, const std::string& value) {
@@ -121,7 +144,33 @@ ServiceInstance WithProbeResult(ServiceInstance instance, const StaleSet& stale)
   return instance;
 }
 
+template <typename Key>
+std::vector<Key> InOnlyOneSet(const std::set<Key>& a, const std::set<Key>& b) {
+  std::vector<Key> keys;
+  std::set_symmetric_difference(a.begin(), a.end(), b.begin(), b.end(), std::back_inserter(keys));
+  return keys;
+}
+
+// It omits `known_dead`, whose effect is in the instances.
+std::set<std::string> ServicesThatDifferIn(const StaleSet& a, const StaleSet& b) {
+  std::set<std::string> names;
+  if (&a == &b) return names;
+  for (const auto results : {&StaleSet::accepting, &StaleSet::fallbacks, &StaleSet::unchecked}) {
+    for (const auto& [member, service, endpoint] : InOnlyOneSet(a.*results, b.*results)) {
+      names.insert(LowerCaseName(service));
+    }
+  }
+  for (const std::string& name : InOnlyOneSet(a.unverified, b.unverified)) names.insert(name);
+  if (a.restored == b.restored) return names;
+  for (const StaleSet* set : {&a, &b}) {
+    for (const ServiceInstance& one : set->restored) names.insert(LowerCaseName(one.service.name));
+  }
+  return names;
+}
+
 }  // namespace
+
+ClusterState::ClusterState() : services_(std::make_shared<const ServiceIndex>()) {}
 
 absl::Status ClusterState::CheckReady() const {
   if (ready_) return absl::OkStatus();
@@ -150,17 +199,44 @@ std::vector<const StateDocument*> ClusterState::Documents() const {
   return documents;
 }
 
-std::vector<const ServiceInstance*> ClusterState::Select(std::string_view service,
-                                                         InstanceFilter filter) const {
-  std::vector<const ServiceInstance*> selected;
-  for (const auto& member : members_) {
-    if (!member->document.visible && filter != InstanceFilter::kAll) continue;
-    for (const ServiceInstance& instance : member->instances) {
-      if (!instance.served && filter == InstanceFilter::kServed) continue;
-      if (service.empty() || instance.service.name == service) selected.push_back(&instance);
+std::set<std::string> ClusterState::ServicesChangedSince(const ClusterState& before) const {
+  std::set<std::string> names = services_->Differences(*before.services_);
+  names.merge(ServicesThatDifferIn(*stale_, *before.stale_));
+  if (stale_->restored.empty() || members_ == before.members_) return names;
+  for (const ServiceInstance& one : stale_->restored) {
+    if ((FindDocument(one.member) == nullptr) != (before.FindDocument(one.member) == nullptr)) {
+      names.insert(LowerCaseName(one.service.name));
     }
   }
-  return selected;
+  return names;
+}
+
+std::vector<ServiceInstance> ClusterState::Resolve(
+    std::vector<const ServiceInstance*> gossiped,
+    const std::function<bool(const Service&)>& is_wanted) const {
+  std::vector<const ServiceInstance*> selected = std::move(gossiped);
+  std::erase_if(selected, [&](const ServiceInstance* one) { return !is_wanted(one->service); });
+  for (const ServiceInstance& one : stale_->restored) {
+    if (is_wanted(one.service) && FindDocument(one.member) == nullptr) selected.push_back(&one);
+  }
+  SortInstances(selected);
+  std::vector<ServiceInstance> instances;
+  instances.reserve(selected.size());
+  for (const ServiceInstance* one : selected) instances.push_back(WithProbeResult(*one, *stale_));
+  for (auto first = instances.begin(); first != instances.end();) {
+    const auto last = std::find_if(first, instances.end(), [first](const ServiceInstance& one) {
+      return one.service.name != first->service.name;
+    });
+    ApplyLookupRule(first, last);
+    first = last;
+  }
+  return instances;
+}
+
+std::vector<ServiceInstance> ClusterState::InstancesIgnoringCase(std::string_view service) const {
+  return Resolve(services_->Find(service), [name = std::string(service)](const Service& one) {
+    return absl::EqualsIgnoreCase(one.name, name);
+  });
 }
 
 absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string_view service,
@@ -171,27 +247,10 @@ absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string
 absl::StatusOr<std::vector<ServiceInstance>> ClusterState::InstancesWithTag(
     std::string_view service, std::string_view tag, InstanceFilter filter) const {
   SOTTO_RETURN_IF_ERROR(CheckReady());
-  std::vector<const ServiceInstance*> selected = Select(service, InstanceFilter::kAll);
-  for (const ServiceInstance& instance : stale_->restored) {
-    if (!service.empty() && instance.service.name != service) continue;
-    if (FindDocument(instance.member) == nullptr) selected.push_back(&instance);
-  }
-  std::ranges::sort(selected, {}, [](const ServiceInstance* instance) {
-    return std::tie(instance->service.name, instance->member, instance->service.id);
-  });
-  std::vector<ServiceInstance> instances;
-  instances.reserve(selected.size());
-  for (const ServiceInstance* instance : selected) {
-    if (!tag.empty() && !instance->service.HasTag(tag)) continue;
-    instances.push_back(WithProbeResult(*instance, *stale_));
-  }
-  for (auto first = instances.begin(); first != instances.end();) {
-    const auto last = std::find_if(first, instances.end(), [first](const ServiceInstance& one) {
-      return one.service.name != first->service.name;
-    });
-    ApplyLookupRule(first, last);
-    first = last;
-  }
+  std::vector<ServiceInstance> instances = Resolve(
+      service.empty() ? services_->All() : services_->Find(service), [&](const Service& one) {
+        return (service.empty() || one.name == service) && (tag.empty() || one.HasTag(tag));
+      });
   std::erase_if(instances, [this, filter](const ServiceInstance& one) {
     if (one.served || filter == InstanceFilter::kAll) return false;
     return filter == InstanceFilter::kServed || StateOf(one.member) == nullptr;
@@ -204,10 +263,12 @@ absl::StatusOr<Placement> ClusterState::Owners(std::string_view service, std::st
                                                std::string_view tag) const {
   SOTTO_RETURN_IF_ERROR(ValidateServiceName(service));
   SOTTO_RETURN_IF_ERROR(CheckReady());
-  std::vector<const ServiceInstance*> candidates = Select(service, InstanceFilter::kServed);
-  std::erase_if(candidates, [tag](const ServiceInstance* candidate) {
-    return !tag.empty() && !candidate->service.HasTag(tag);
+  std::vector<const ServiceInstance*> candidates = services_->Find(service);
+  std::erase_if(candidates, [service, tag](const ServiceInstance* one) {
+    return !one->served || one->service.name != service ||
+           (!tag.empty() && !one->service.HasTag(tag));
   });
+  SortInstances(candidates);
   const size_t needed = std::max<size_t>(min_instances, 1);
   if (candidates.size() < needed) {
     return CodedError(absl::StatusCode::kUnavailable, codes::kTooFewInstances,
@@ -222,6 +283,7 @@ ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
   auto next = std::make_shared<ClusterState>();
   bool services_changed = ready != ready_;
   next->members_.reserve(members_.size() + changes.size());
+  ServiceIndex::Instances removed, added;
   auto held = members_.begin();
   for (const auto& [name, document] : changes) {
     for (; held != members_.end() && (*held)->document.member < name; ++held) {
@@ -239,16 +301,22 @@ ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
     if (HaveSameInstances(before.document, after.document)) {
       after.instances = before.instances;
     } else if (document.entries) {
-      after.instances = InstancesIn(after.document);
+      // The visibility is not part of an instance, but it decides which lookups list it.
+      const bool is_comparable = after.document.visible == before.document.visible;
+      after.instances = InstancesIn(after.document, (is_comparable ? before : none).instances);
     }
-    services_changed |=
-        after.instances != before.instances ||
-        (!after.instances.empty() && after.document.visible != before.document.visible);
+    AppendMissing(before.instances, after.instances, &removed);
+    AppendMissing(after.instances, before.instances, &added);
     // A document replaces the restored instances of its member, even if it has none itself.
     services_changed |= !stale_->restored.empty() && existed != (document.entries != nullptr);
     if (document.entries) next->members_.push_back(std::make_shared<Member>(std::move(after)));
   }
   next->members_.insert(next->members_.end(), held, members_.end());
+  next->services_ = services_;
+  if (!removed.empty() || !added.empty()) {
+    next->services_ = std::make_shared<const ServiceIndex>(services_->With(removed, added));
+    services_changed = true;
+  }
   next->stale_ = stale_;
   next->ready_ = ready;
   next->revision_ = revision_ + 1;

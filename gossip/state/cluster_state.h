@@ -81,10 +81,13 @@ struct StaleSet {
 using StaleSetRef = std::shared_ptr<const StaleSet>;
 
 class ClusterState;
+class ServiceIndex;
 using ClusterStateRef = std::shared_ptr<const ClusterState>;
 
 class ClusterState {
  public:
+  ClusterState();
+
   // Once true, it stays true, except during the first Node::Join of a node that has been alone.
   bool ready() const { return ready_; }
   absl::Status CheckReady() const;
@@ -92,6 +95,9 @@ class ClusterState {
   uint64_t revision() const { return revision_; }
   // Rises when an instance or the readiness changes. Use it as a cache key.
   uint64_t services_revision() const { return services_revision_; }
+  // The services, in lower case, whose instances or probe results may differ between the two
+  // snapshots. It reads no instance of an unchanged service, and does not check readiness.
+  std::set<std::string> ServicesChangedSince(const ClusterState& before) const;
 
   // Null if the member has no visible document. It does not check readiness.
   const StateDocument* StateOf(std::string_view member) const;
@@ -107,6 +113,8 @@ class ClusterState {
   absl::StatusOr<std::vector<ServiceInstance>> InstancesWithTag(
       std::string_view service, std::string_view tag,
       InstanceFilter filter = InstanceFilter::kServed) const;
+  // All instances of one service, in every spelling of its name. It does not check readiness.
+  std::vector<ServiceInstance> InstancesIgnoringCase(std::string_view service) const;
   // Up to `count` owners of `key` among the served instances, by rendezvous hashing. Ownership is
   // not exclusive: each side of a partition has its own owner. A `tag` limits the candidates.
   // A stale instance owns no key.
@@ -125,15 +133,18 @@ class ClusterState {
  private:
   struct Member {
     StateDocument document;
-    std::vector<ServiceInstance> instances;
+    std::vector<std::shared_ptr<const ServiceInstance>> instances;
     std::optional<StateDocument> of_suspect{};  // as gossip reported it, if the member is suspect
   };
 
   const StateDocument* FindDocument(std::string_view member) const;
-  // Sorted by member and id. It ignores the stale set.
-  std::vector<const ServiceInstance*> Select(std::string_view service, InstanceFilter filter) const;
+  // Adds the restored instances of the services that `is_wanted` accepts, sorts the instances, and
+  // applies the probe results.
+  std::vector<ServiceInstance> Resolve(std::vector<const ServiceInstance*> gossiped,
+                                       const std::function<bool(const Service&)>& is_wanted) const;
 
   std::vector<std::shared_ptr<const Member>> members_;  // sorted by name
+  std::shared_ptr<const ServiceIndex> services_;        // the instances of members_
   StaleSetRef stale_ = std::make_shared<const StaleSet>();
   bool ready_ = false;
   uint64_t revision_ = 0;

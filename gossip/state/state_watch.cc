@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "gossip/state/service_index.h"
 #include "gossip/state/state_update.h"
 
 namespace sotto {
@@ -60,16 +61,19 @@ StateWatcher WatchPrefix(std::string prefix,
 StateWatcher WatchService(std::string service,
                           std::function<void(const std::vector<ServiceInstance>&)> callback,
                           InstanceFilter filter) {
-  return
-      [service = std::move(service), callback = std::move(callback), filter, revision = uint64_t{0},
-       seen = std::optional<std::vector<ServiceInstance>>()](const ClusterStateRef& state) mutable {
-        if (std::exchange(revision, state->services_revision()) == state->services_revision())
-          return;
-        absl::StatusOr<std::vector<ServiceInstance>> instances = state->Instances(service, filter);
-        if (!instances.ok() || seen == *instances) return;
-        seen = *std::move(instances);
-        callback(*seen);
-      };
+  return [service = std::move(service), callback = std::move(callback), filter,
+          last = ClusterStateRef(), seen = std::optional<std::vector<ServiceInstance>>()](
+             const ClusterStateRef& state) mutable {
+    if (!state->ready()) return;
+    if (const ClusterStateRef before = std::exchange(last, state)) {
+      const std::set<std::string> changed = state->ServicesChangedSince(*before);
+      if (service.empty() ? changed.empty() : !changed.contains(LowerCaseName(service))) return;
+    }
+    absl::StatusOr<std::vector<ServiceInstance>> instances = state->Instances(service, filter);
+    if (!instances.ok() || seen == *instances) return;
+    seen = *std::move(instances);
+    callback(*seen);
+  };
 }
 
 }  // namespace sotto

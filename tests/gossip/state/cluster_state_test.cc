@@ -5,6 +5,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -220,6 +221,55 @@ TEST(ClusterStateTest, ASuspicionDoesNotReviveAMemberThatIsKnownToBeDead) {
     EXPECT_EQ(MembersOf(*WithMember(*state, "a", MemberState::kAlive)->Instances("web")), "a ");
     EXPECT_EQ(MembersOf(*state->WithStale({})->Instances("web")), "a ");
   }
+}
+
+using Names = std::set<std::string>;
+
+TEST(ClusterStateTest, OnlyTheServiceOfAChangedInstanceCountsAsChanged) {
+  Service db{.name = "DB", .port = 5432};
+  const ClusterStateRef both = With(*WebOn(2), "m0", {.offer = {Web(), db}});
+  const auto changed_by = [&both](const StateUpdate& update) {
+    return With(*both, "m0", update)->ServicesChangedSince(*both);
+  };
+  EXPECT_EQ(both->ServicesChangedSince(ClusterState()), (Names{"db", "web"}));
+  EXPECT_EQ(changed_by({.set = {{"k", "v"}}, .offer = {Web(), db}}), Names{});
+  EXPECT_EQ(changed_by({.offer = {Web()}}), Names{"db"});
+  EXPECT_EQ(changed_by({.offer = {Web(), db, {.name = "api", .port = 1}}}), Names{"api"});
+  db.status = ServiceStatus::kDraining;
+  EXPECT_EQ(changed_by({.offer = {Web(), db}}), Names{"db"});
+  EXPECT_EQ(both->With({{"m1", {.member = "m1"}}}, true)->ServicesChangedSince(*both),
+            Names{"web"});
+
+  // A draining instance is equal in a hidden document, but kLiving omits it.
+  const ClusterStateRef shown = With(*both, "m2", {.offer = {db}});
+  EXPECT_EQ(With(*shown, "m2", {.offer = {db}}, false)->ServicesChangedSince(*shown), Names{"db"});
+}
+
+TEST(ClusterStateTest, EachProbeResultChangesItsService) {
+  const ClusterStateRef state = WebOn(1);
+  const std::tuple key(std::string("m9"), std::string("DB"), *ParseEndpoint("10.0.0.9:1"));
+  const StaleSet restored{.restored = {{.service = {.name = "DB"}, .member = "m9"}}};
+  for (const StaleSet& stale :
+       {StaleSet{.accepting = {key}}, StaleSet{.fallbacks = {key}}, StaleSet{.unchecked = {key}},
+        StaleSet{.unverified = {"db"}}, restored}) {
+    const ClusterStateRef probed = state->WithStale(stale);
+    EXPECT_EQ(probed->ServicesChangedSince(*state), Names{"db"});
+    EXPECT_EQ(state->ServicesChangedSince(*probed), Names{"db"});
+    EXPECT_EQ(probed->WithStale(stale)->ServicesChangedSince(*probed), Names{});
+  }
+  const ClusterStateRef before = state->WithStale(restored);
+  EXPECT_EQ(With(*before, "m9", {.set = {{"k", "v"}}})->ServicesChangedSince(*before), Names{"db"});
+  const ClusterStateRef suspected = WithMember(*state, "a", MemberState::kSuspect);
+  EXPECT_EQ(suspected->WithStale({.known_dead = {"a"}})->ServicesChangedSince(*suspected),
+            Names{"web"});
+}
+
+TEST(ClusterStateTest, OnlyOneLookupIgnoresTheCaseOfAName) {
+  const ClusterStateRef state = With(*WebOn(1), "m1", {.offer = {{.name = "WEB", .port = 80}}});
+  EXPECT_EQ(MembersOf(*state->Instances("web")), "m0 ");
+  EXPECT_EQ(MembersOf(state->Owners("WEB", "key", 2)->owners), "m1 ");
+  EXPECT_EQ(MembersOf(state->InstancesIgnoringCase("Web")), "m1 m0 ");
+  EXPECT_EQ(MembersOf(state->InstancesIgnoringCase("")), "");
 }
 
 TEST(ClusterStateTest, ATagLimitsTheOwners) {
