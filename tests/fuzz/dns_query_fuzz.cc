@@ -31,7 +31,7 @@ std::shared_ptr<const dns::Zone> MakeZone() {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static const std::shared_ptr<const dns::Zone> zone = MakeZone();
-  dns::Responder responder("sotto.internal", [] { return zone; });
+  dns::Responder responder("sotto.internal", [](const dns::Labels&) { return zone; });
   // The second UDP reply comes from the cache, with rotated addresses.
   for (const auto transport : {dns::Transport::kUdp, dns::Transport::kUdp, dns::Transport::kTcp}) {
     const std::vector<uint8_t> reply = responder.Answer({data, size}, transport);

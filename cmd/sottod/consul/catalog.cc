@@ -1,9 +1,9 @@
 #include "cmd/sottod/consul/catalog.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "gossip/base/endpoint_text.h"
 
 namespace sotto::consul {
@@ -21,57 +21,125 @@ std::map<std::string, CatalogNode> MembersOf(const NodeView& view) {
   return nodes;
 }
 
-}  // namespace
-
-void Catalog::Update(const ClusterState& state, const std::shared_ptr<const NodeView>& view) {
-  bool inputs_changed = state.services_revision() != services_revision_ || state.stale() != stale_;
-  if (std::exchange(view_, view) != view) {
-    std::map<std::string, CatalogNode> members = MembersOf(*view);
-    inputs_changed |= members != members_;
-    members_ = std::move(members);
+// Each node has only its name. The view and the state are published separately, and the state
+// decides about instances, as in DNS.
+std::vector<CatalogInstance> CatalogInstancesOf(const ClusterState& state,
+                                                const std::string& service) {
+  std::vector<CatalogInstance> instances;
+  for (ServiceInstance& one : state.InstancesIgnoringCase(service)) {
+    if (one.member_state > MemberState::kDead) continue;
+    instances.push_back({{.name = std::move(one.member)},
+                         std::move(one.service),
+                         one.member_state,
+                         one.served,
+                         one.stale,
+                         one.fallback,
+                         one.unchecked});
   }
-  if (!inputs_changed) return;
-  auto instances = state.Instances("", InstanceFilter::kAll);
-  if (!instances.ok()) return;
-  const bool was_cut_off = stale_->is_cut_off;
-  services_revision_ = state.services_revision();
-  stale_ = state.stale();
-
-  // The view and the state are published separately. The state decides about instances, as in DNS.
-  std::erase_if(*instances, [](const auto& one) { return one.member_state > MemberState::kDead; });
-  std::map<std::string, CatalogNode> nodes = members_;
-  for (const ServiceInstance& instance : *instances) {
-    CatalogNode& node = nodes[instance.member];
-    if (node.name.empty()) node = {.name = instance.member, .address = instance.service.address};
-    node.passing |= instance.served;
-  }
-  std::map<std::string, CatalogService> services;
-  for (const ServiceInstance& instance : *instances) {
-    services[absl::AsciiStrToLower(instance.service.name)].instances.push_back(
-        {nodes[instance.member], instance.service, instance.member_state, instance.served,
-         instance.stale, instance.fallback, instance.unchecked});
-  }
-  if (nodes != nodes_) ++index_;
-  nodes_ = std::move(nodes);
-  ReplaceServices(std::move(services), was_cut_off != stale_->is_cut_off);
+  return instances;
 }
 
-void Catalog::ReplaceServices(std::map<std::string, CatalogService> services, bool all_changed) {
+}  // namespace
+
+ServiceSummary Summarize(const std::vector<CatalogInstance>& instances) {
+  ServiceSummary summary;
+  for (const CatalogInstance& one : instances) {
+    summary.name = std::max(summary.name, one.service.name);
+    summary.tags.insert(one.service.tags.begin(), one.service.tags.end());
+  }
+  return summary;
+}
+
+void Catalog::Update(ClusterStateRef state, const std::shared_ptr<const NodeView>& view) {
+  const ClusterStateRef before = std::exchange(state_, std::move(state));
+  std::set<std::string> members;
+  ReadView(view, &members);
+  std::map<std::string, std::vector<CatalogInstance>> services;
+  for (const std::string& name : state_->ServicesChangedSince(*before)) {
+    services[name] = CatalogInstancesOf(*state_, name);
+    ReadPresences(name, services[name], &members);
+  }
+
   const uint64_t next = index_ + 1;
-  for (auto& [name, service] : services) {
-    service.is_partial = IsPartial(name);
-    const auto before = services_.find(name);
-    if (!all_changed && before != services_.end() &&
-        before->second.is_partial == service.is_partial &&
-        before->second.instances == service.instances) {
-      service.index = before->second.index;
-    } else {
-      service.index = index_ = next;
+  for (const std::string& member : members) {
+    if (!UpdateNode(member)) continue;
+    index_ = next;
+    const auto hosted = presences_.find(member);
+    if (hosted == presences_.end()) continue;
+    for (const auto& [name, presence] : hosted->second) {
+      if (!services.contains(name)) services[name] = services_.at(name).instances;
     }
   }
-  const auto is_gone = [&services](const auto& entry) { return !services.contains(entry.first); };
-  if (all_changed || std::ranges::any_of(services_, is_gone)) absent_index_ = index_ = next;
-  services_ = std::move(services);
+  for (auto& [name, instances] : services) {
+    if (UpdateService(name, std::move(instances), next)) index_ = next;
+  }
+
+  if (before->stale()->is_cut_off == state_->stale()->is_cut_off) return;
+  absent_index_ = index_ = next;
+  for (auto& [name, service] : services_) {
+    service.is_partial = IsPartial(name);
+    service.index = next;
+  }
+}
+
+void Catalog::ReadView(const std::shared_ptr<const NodeView>& view,
+                       std::set<std::string>* members) {
+  if (std::exchange(view_, view) == view) return;
+  std::map<std::string, CatalogNode> before = std::exchange(members_, MembersOf(*view));
+  for (const auto& [name, node] : members_) {
+    const auto known = before.extract(name);
+    if (known.empty() || known.mapped() != node) members->insert(name);
+  }
+  for (const auto& [name, node] : before) members->insert(name);
+}
+
+void Catalog::ReadPresences(const std::string& service,
+                            const std::vector<CatalogInstance>& instances,
+                            std::set<std::string>* members) {
+  if (const auto before = services_.find(service); before != services_.end()) {
+    for (const CatalogInstance& one : before->second.instances) {
+      auto& hosted = presences_[one.node.name];
+      hosted.erase(service);
+      if (hosted.empty()) presences_.erase(one.node.name);
+      members->insert(one.node.name);
+    }
+  }
+  for (const CatalogInstance& one : instances) {
+    auto& hosted = presences_[one.node.name];
+    hosted.try_emplace(service, Presence{one.service.address}).first->second.is_served |=
+        one.served;
+    members->insert(one.node.name);
+  }
+}
+
+bool Catalog::UpdateNode(const std::string& member) {
+  std::optional<CatalogNode> node;
+  if (const auto listed = members_.find(member); listed != members_.end()) node = listed->second;
+  if (const auto hosted = presences_.find(member); hosted != presences_.end()) {
+    for (const auto& [service, presence] : hosted->second) {
+      if (!node) node = CatalogNode{.name = member, .address = presence.address};
+      node->passing |= presence.is_served;
+    }
+  }
+  if (!node) return nodes_.erase(member) > 0;
+  return std::exchange(nodes_[member], *node) != *node;
+}
+
+bool Catalog::UpdateService(const std::string& name, std::vector<CatalogInstance> instances,
+                            uint64_t index) {
+  if (instances.empty()) {
+    if (services_.erase(name) == 0) return false;
+    absent_index_ = index;
+    return true;
+  }
+  for (CatalogInstance& one : instances) one.node = nodes_.at(one.node.name);
+  CatalogService& service = services_[name];
+  if (service.instances == instances && service.is_partial == IsPartial(name)) return false;
+  service.summary = Summarize(instances);
+  service.instances = std::move(instances);
+  service.is_partial = IsPartial(name);
+  service.index = index;
+  return true;
 }
 
 uint64_t Catalog::IndexOf(const std::string& service) const {

@@ -2,8 +2,7 @@
 
 #include <algorithm>
 #include <boost/json.hpp>
-#include <map>
-#include <set>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -130,19 +129,26 @@ class Writer {
     return Selects(instance.node) && std::ranges::all_of(selection_.tags, has_tag);
   }
 
-  std::vector<CatalogInstance> Instances() const {
+  std::vector<CatalogInstance> InstancesOf(const CatalogService& service) const {
     std::vector<CatalogInstance> selected;
-    for (const auto& [name, service] : catalog_.services()) {
-      if (NamesService(selection_.route) && name != selection_.name) continue;
-      const auto first = std::ssize(selected);
-      for (const CatalogInstance& instance : service.instances) {
-        if (Selects(instance)) selected.push_back(instance);
-      }
-      if (selection_.tags.empty()) continue;
-      ApplyLookupRule(selected.begin() + first, selected.end());
+    for (const CatalogInstance& instance : service.instances) {
+      if (Selects(instance)) selected.push_back(instance);
     }
+    if (!selection_.tags.empty()) ApplyLookupRule(selected.begin(), selected.end());
     for (CatalogInstance& one : selected) one.node.passing |= one.served;
     if (selection_.passing) std::erase_if(selected, [](const auto& one) { return !one.served; });
+    return selected;
+  }
+
+  std::vector<CatalogInstance> Instances() const {
+    const auto& services = catalog_.services();
+    const auto [first, last] = NamesService(selection_.route)
+                                   ? services.equal_range(selection_.name)
+                                   : std::pair(services.begin(), services.end());
+    std::vector<CatalogInstance> selected;
+    for (auto service = first; service != last; ++service) {
+      std::ranges::move(InstancesOf(service->second), std::back_inserter(selected));
+    }
     return selected;
   }
 
@@ -226,17 +232,14 @@ class Writer {
   }
 
   json::object Services() const {
-    // A query for one spelling returns the instances of all, so one is listed, lower case if any.
-    std::map<std::string, std::string> spellings;
-    std::map<std::string, std::set<std::string>> tags;
-    for (const CatalogInstance& instance : Instances()) {
-      const Service& service = instance.service;
-      const std::string key = absl::AsciiStrToLower(service.name);
-      spellings[key] = std::max(spellings[key], service.name);
-      tags[key].insert(service.tags.begin(), service.tags.end());
-    }
+    const bool selects_all =
+        selection_.tags.empty() && selection_.node_meta.empty() && !selection_.passing;
     json::object services;
-    for (const auto& [key, list] : tags) services[spellings[key]] = TagsJson(list);
+    for (const auto& [key, service] : catalog_.services()) {
+      const ServiceSummary summary =
+          selects_all ? service.summary : Summarize(InstancesOf(service));
+      if (!summary.name.empty()) services[summary.name] = TagsJson(summary.tags);
+    }
     return services;
   }
 

@@ -94,7 +94,7 @@ void Server::Refresh() {
   const Snapshot now = source_();
   is_starting_ = now.access.ok() && !now.state->ready();
   status_ = now.access.ok() ? now.state->CheckReady() : now.access;
-  if (status_.ok()) catalog_.Update(*now.state, now.view);
+  if (status_.ok()) catalog_.Update(now.state, now.view);
 }
 
 // An index from another node does not say what the client has seen. An immediate reply would make

@@ -63,29 +63,20 @@ struct Content {
   bool is_limited = false;
 };
 
-// Also finds Consul's names "web.service.dc1" and "gw-1.node.dc1".
 const ZoneName* FindName(const Zone& zone, const Labels& name, const std::string& datacenter) {
-  const bool in_datacenter = !name.empty() && name.back() == datacenter;
-  const std::string kind = name.size() < 2 ? "" : name[name.size() - 2];
-  if (in_datacenter && (kind == "service" || kind == "node")) {
-    return zone.Find(Labels(name.begin(), name.end() - 1));
-  }
   const ZoneName* found = zone.Find(name);
   // Some resolvers ask for each suffix of a name, and stop at one that does not exist.
-  return found == nullptr && in_datacenter && name.size() == 1 ? zone.Find({}) : found;
+  return found == nullptr && name == Labels{datacenter} ? zone.Find({}) : found;
 }
 
 Content Resolve(const Question& question, const Labels& domain, const Zone* zone,
                 const std::string& datacenter) {
   if (question.error != Rcode::kNoError) return {question.error};
-  const Labels& name = question.name;
-  const bool in_zone =
-      name.size() >= domain.size() && std::equal(domain.rbegin(), domain.rend(), name.rbegin());
+  const std::optional<Labels> name = NameInZone(question, domain, datacenter);
   const bool transfer = question.type == LDNS_RR_TYPE_AXFR || question.type == LDNS_RR_TYPE_IXFR;
-  if (!in_zone || transfer || question.query_class != LDNS_RR_CLASS_IN) return {Rcode::kRefused};
+  if (!name || transfer || question.query_class != LDNS_RR_CLASS_IN) return {Rcode::kRefused};
   if (zone == nullptr) return {Rcode::kServerFailure};
-  const Labels relative(name.begin(), name.end() - static_cast<std::ptrdiff_t>(domain.size()));
-  const ZoneName* found = FindName(*zone, relative, datacenter);
+  const ZoneName* found = FindName(*zone, *name, datacenter);
   const bool is_empty = found == nullptr || (found->is_host && found->v4.empty() &&
                                              found->v6.empty() && found->srv.empty());
   const bool is_partial = zone->is_partial() || (found != nullptr && found->is_partial);
@@ -106,8 +97,8 @@ Content Resolve(const Question& question, const Labels& domain, const Zone* zone
     }
   }
   return {.authoritative = true,
-          .soa_is_answer = relative.empty() && asks(LDNS_RR_TYPE_SOA),
-          .ns_is_answer = relative.empty() && question.type == LDNS_RR_TYPE_NS};
+          .soa_is_answer = name->empty() && asks(LDNS_RR_TYPE_SOA),
+          .ns_is_answer = name->empty() && question.type == LDNS_RR_TYPE_NS};
 }
 
 ldns_rdf* NameField(const Labels& first, const Labels& rest = {}) {
@@ -256,6 +247,19 @@ std::optional<Query> DecodeQuery(std::span<const uint8_t> bytes, Transport trans
     question.error = ReadQuestion(parsed, transport, &query);
   }
   return query;
+}
+
+std::optional<Labels> NameInZone(const Question& question, const Labels& domain,
+                                 const std::string& datacenter) {
+  Labels name = question.name;
+  if (name.size() < domain.size() || !std::equal(domain.rbegin(), domain.rend(), name.rbegin())) {
+    return std::nullopt;
+  }
+  name.resize(name.size() - domain.size());
+  // Consul's names "web.service.dc1" and "gw-1.node.dc1".
+  const std::string kind = name.size() < 2 ? "" : name[name.size() - 2];
+  if ((kind == "service" || kind == "node") && name.back() == datacenter) name.pop_back();
+  return name;
 }
 
 EncodedReply EncodeReply(const Question& question, const Labels& domain, const Zone* zone,

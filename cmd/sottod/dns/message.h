@@ -70,6 +70,11 @@ struct EncodedReply {
 // Returns nothing for bytes that must get no reply: a response, or less than a header.
 std::optional<Query> DecodeQuery(std::span<const uint8_t> bytes, Transport transport);
 
+// The name that the question looks up, relative to the domain and without a datacenter. Returns
+// nothing if it is outside the domain.
+std::optional<Labels> NameInZone(const Question& question, const Labels& domain,
+                                 const std::string& datacenter);
+
 // `zone` is null while the node is not ready. Returns no bytes if memory runs out.
 EncodedReply EncodeReply(const Question& question, const Labels& domain, const Zone* zone,
                          const ReplyOptions& options = {});

@@ -16,6 +16,11 @@ constexpr size_t kCacheEntryOverhead = 256;
 
 Labels SplitDomain(std::string_view domain) { return absl::StrSplit(std::string(domain), '.'); }
 
+// Unlike a comparison of addresses, this never mistakes a new zone for one that was freed.
+bool IsSameZone(const std::weak_ptr<const Zone>& cached, const std::shared_ptr<const Zone>& zone) {
+  return !cached.owner_before(zone) && !zone.owner_before(cached);
+}
+
 }  // namespace
 
 Responder::Responder(std::string_view domain, ZoneSource source, ReplyOptions options)
@@ -50,19 +55,28 @@ std::vector<uint8_t> Responder::Answer(std::span<const uint8_t> query_bytes, Tra
 }
 
 Responder::CachedReply* Responder::Lookup(const Query& query) {
-  if (std::shared_ptr<const Zone> zone = source_(); zone != zone_) {
-    zone_ = std::move(zone);
-    ClearCache();
-  }
   const Question& question = query.question;
-  if (const auto found = cache_.find(question); found != cache_.end()) return &found->second;
-  EncodedReply reply = EncodeReply(question, domain_, zone_.get(), options_);
+  if (const auto found = cache_.find(question); found != cache_.end()) {
+    CachedReply& cached = found->second;
+    if (IsSameZone(cached.zone, ZoneFor(cached.name))) return &cached;
+    cache_bytes_ -= cached.bytes;
+    cache_.erase(found);
+  }
+  std::optional<Labels> name = NameInZone(question, domain_, options_.datacenter);
+  const std::shared_ptr<const Zone> zone = ZoneFor(name);
+  EncodedReply reply = EncodeReply(question, domain_, zone.get(), options_);
   if (reply.bytes.empty()) return nullptr;
-  const size_t cost = kCacheEntryOverhead + reply.bytes.size() + query.wire_name.size() +
-                      question.name.size() * sizeof(std::string);
+  // The entry has the name twice.
+  const size_t cost = kCacheEntryOverhead + reply.bytes.size() +
+                      2 * (query.wire_name.size() + question.name.size() * sizeof(std::string));
   if (cache_bytes_ + cost > kCacheBytesMax) ClearCache();
   cache_bytes_ += cost;
-  return &cache_.emplace(question, CachedReply{std::move(reply)}).first->second;
+  CachedReply cached{std::move(reply), std::move(name), zone, cost};
+  return &cache_.emplace(question, std::move(cached)).first->second;
+}
+
+std::shared_ptr<const Zone> Responder::ZoneFor(const std::optional<Labels>& name) const {
+  return name ? source_(*name) : nullptr;
 }
 
 void Responder::ClearCache() {

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -18,9 +19,10 @@
 
 namespace sotto::dns {
 
-// Called for each query. Returns the same zone until its content changes, and null while the node
-// is not ready.
-using ZoneSource = std::function<std::shared_ptr<const Zone>()>;
+// Called for each query, with the name relative to the domain. The result needs to be correct only
+// for that name. A reply stays cached while the source returns the same zone for it. The result is
+// null while the node is not ready.
+using ZoneSource = std::function<std::shared_ptr<const Zone>(const Labels& name)>;
 
 class Responder {
  public:
@@ -37,16 +39,19 @@ class Responder {
  private:
   struct CachedReply {
     EncodedReply reply;
+    std::optional<Labels> name;      // see NameInZone
+    std::weak_ptr<const Zone> zone;  // the source of the reply
+    size_t bytes = 0;                // its share of cache_bytes_
     size_t uses = 0;
   };
   // Returns null if the reply cannot be encoded.
   CachedReply* Lookup(const Query& query);
+  std::shared_ptr<const Zone> ZoneFor(const std::optional<Labels>& name) const;
   void ClearCache();
 
   const Labels domain_;
   const ZoneSource source_;
   const ReplyOptions options_;
-  std::shared_ptr<const Zone> zone_;
   std::map<Question, CachedReply> cache_;
   size_t cache_bytes_ = 0;
 };

@@ -54,6 +54,26 @@ std::string_view AddressBytes(const Endpoint& endpoint) {
   return IsV4(endpoint) ? all.substr(12) : all;
 }
 
+std::string_view ServiceOf(std::span<const std::string> name) {
+  if (name.size() > 1 && name.back() == "all") name = name.first(name.size() - 1);
+  if (name.empty()) return {};
+  if (!name.back().starts_with('_')) return name.back();
+  if (name.size() != 2 || !name.front().starts_with('_')) return {};
+  return std::string_view(name.front()).substr(1);
+}
+
+bool IsSharedName(std::span<const std::string> name) {
+  if (name.empty() || name.size() > 2) return false;
+  if (name.back() == "addr") return true;
+  if (name.back() == "all") return name.size() == 1 || name.front() == "_tcp";
+  return name.size() == 1 && name.front().starts_with('_');
+}
+
+std::span<const std::string> WithoutServiceSuffix(const Labels& name) {
+  const bool has_suffix = name.size() > 1 && name.back() == "service";
+  return std::span(name).first(name.size() - (has_suffix ? 1 : 0));
+}
+
 Labels TargetName(const Endpoint& endpoint) {
   return {absl::BytesToHexString(std::string(AddressBytes(endpoint))), "addr"};
 }
@@ -136,11 +156,18 @@ ZoneName& Zone::Create(const Labels& name) {
 }
 
 const ZoneName* Zone::Find(const Labels& name) const {
-  auto found = names_.find(name);
-  if (found == names_.end() && !name.empty() && name.back() == "service") {
-    found = names_.find(Labels(name.begin(), name.end() - 1));
-  }
+  const std::span<const std::string> plain = WithoutServiceSuffix(name);
+  const auto found = plain.size() == name.size() ? names_.find(name)
+                                                 : names_.find(Labels(plain.begin(), plain.end()));
   return found == names_.end() ? nullptr : &found->second;
+}
+
+std::vector<Labels> Zone::SharedNames() const {
+  std::vector<Labels> shared;
+  for (const auto& [labels, name] : names_) {
+    if (IsSharedName(labels)) shared.push_back(labels);
+  }
+  return shared;
 }
 
 }  // namespace sotto::dns

@@ -75,6 +75,8 @@ class Zone {
 
   // `name` is relative to the domain. Returns null if the name does not exist.
   const ZoneName* Find(const Labels& name) const;
+  // Those for which IsSharedName holds.
+  std::vector<Labels> SharedNames() const;
 
  private:
   void Add(const ZoneInstance& instance);
@@ -88,6 +90,14 @@ class Zone {
   std::map<Labels, ZoneName> names_;
   bool is_partial_;
 };
+
+// The only service that can have records of its own at `name`. It need not exist. This function and
+// the next take a name without the suffix "service".
+std::string_view ServiceOf(std::span<const std::string> name);
+// Whether instances of any service can create the name: an SRV target, or a parent such as "_tcp".
+bool IsSharedName(std::span<const std::string> name);
+// Removes the optional suffix "service".
+std::span<const std::string> WithoutServiceSuffix(const Labels& name);
 
 // The SRV target of an address, relative to the domain.
 Labels TargetName(const Endpoint& endpoint);

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <set>
+#include <span>
 #include <utility>
 #include <vector>
-
-#include "absl/strings/ascii.h"
 
 namespace sotto::dns {
 namespace {
@@ -27,50 +28,129 @@ std::vector<ZoneMember> ZoneMembersOf(const NodeView& view) {
   return members;
 }
 
-std::shared_ptr<const Zone> ZoneOf(const ClusterState& state, const std::string& salt,
-
-                                   const std::vector<ZoneMember>& members) {
-  const auto listed = state.Instances("", InstanceFilter::kAll);
-  if (!listed.ok()) return nullptr;
+// `service` is in lower case.
+std::vector<ZoneInstance> ZoneInstancesOf(const ClusterState& state, const std::string& service) {
   std::vector<ZoneInstance> instances;
-  for (const ServiceInstance& instance : *listed) {
+  for (const ServiceInstance& instance : state.InstancesIgnoringCase(service)) {
     instances.push_back({.service = instance.service.name,
                          .endpoint = instance.endpoint,
                          .weight = SrvWeight(instance.service.weight),
                          .live = instance.served || state.StateOf(instance.member) != nullptr,
                          .passing = instance.served,
                          .tags = instance.service.tags,
-                         .is_partial = state.stale()->unverified.contains(
-                             absl::AsciiStrToLower(instance.service.name)),
+                         .is_partial = state.stale()->unverified.contains(service),
                          .member_state = instance.member_state,
                          .stale = instance.stale,
                          .fallback = instance.fallback,
                          .unchecked = instance.unchecked});
   }
-  return std::make_shared<const Zone>(instances, salt, state.stale()->is_cut_off, members);
+  return instances;
 }
+
+class ZoneCache {
+ public:
+  using ZoneRef = std::shared_ptr<const Zone>;
+
+  ZoneCache(std::string salt, ViewSource view_source)
+      : salt_(std::move(salt)), view_source_(std::move(view_source)) {}
+
+  // `state` must be ready.
+  ZoneRef ZoneFor(ClusterStateRef state, const Labels& name) {
+    if (state != state_) Follow(std::move(state));
+    const std::span<const std::string> plain = WithoutServiceSuffix(name);
+    ZoneRef zone = OfService(std::string(ServiceOf(plain)));
+    if (zone != nullptr && zone->Find(name) != nullptr) return zone;
+    if (!plain.empty() && plain.back() == "node") return OfMembers();
+    return IsSharedName(plain) ? WithSharedName(Labels(plain.begin(), plain.end())) : empty_;
+  }
+
+ private:
+  // Drops the zones that are outdated.
+  void Follow(ClusterStateRef state) {
+    const ClusterStateRef before = std::exchange(state_, std::move(state));
+    if (before == nullptr || before->stale()->is_cut_off != state_->stale()->is_cut_off) {
+      services_.clear();
+      shared_names_.clear();
+      has_all_services_ = false;
+      members_zone_ = nullptr;
+      empty_ = Build({});
+      return;
+    }
+    for (const std::string& service : state_->ServicesChangedSince(*before)) Drop(service);
+  }
+
+  void Drop(const std::string& service) {
+    has_all_services_ = false;
+    const auto dropped = services_.extract(service);
+    if (dropped.empty()) return;
+    for (const Labels& name : dropped.mapped()->SharedNames()) {
+      std::set<ZoneRef>& zones = shared_names_[name];
+      zones.erase(dropped.mapped());
+      if (zones.empty()) shared_names_.erase(name);
+    }
+  }
+
+  ZoneRef Build(std::span<const ZoneInstance> instances,
+                std::span<const ZoneMember> members = {}) const {
+    return std::make_shared<const Zone>(instances, salt_, state_->stale()->is_cut_off, members);
+  }
+
+  // Returns null if the service has no instance.
+  ZoneRef OfService(const std::string& service) {
+    if (const auto found = services_.find(service); found != services_.end()) return found->second;
+    if (has_all_services_) return nullptr;
+    const std::vector<ZoneInstance> instances = ZoneInstancesOf(*state_, service);
+    if (instances.empty()) return nullptr;
+    const ZoneRef zone = Build(instances);
+    for (const Labels& name : zone->SharedNames()) shared_names_[name].insert(zone);
+    return services_[service] = zone;
+  }
+
+  ZoneRef OfMembers() {
+    if (auto view = view_source_ ? view_source_() : nullptr; view != view_) {
+      view_ = std::move(view);
+      std::vector<ZoneMember> members = ZoneMembersOf(*view_);
+      if (members != members_) members_zone_ = nullptr;
+      members_ = std::move(members);
+    }
+    if (members_zone_ == nullptr) members_zone_ = Build({}, members_);
+    return members_zone_;
+  }
+
+  // A shared name is equal in all zones that have it, so this builds zones only until one has it.
+  ZoneRef WithSharedName(const Labels& name) {
+    if (const auto found = shared_names_.find(name); found != shared_names_.end()) {
+      return *found->second.begin();
+    }
+    if (has_all_services_) return empty_;
+    for (const std::string& service : state_->ServicesChangedSince(ClusterState())) {
+      ZoneRef zone = OfService(service);
+      if (shared_names_.contains(name)) return zone;
+    }
+    has_all_services_ = true;
+    return empty_;
+  }
+
+  const std::string salt_;
+  const ViewSource view_source_;
+  ClusterStateRef state_;
+  ZoneRef empty_;
+  std::map<std::string, ZoneRef> services_;  // by the name in lower case
+  bool has_all_services_ = false;
+  std::map<Labels, std::set<ZoneRef>> shared_names_;  // the zones of services_ that have each name
+  std::shared_ptr<const NodeView> view_;
+  std::vector<ZoneMember> members_;  // from view_
+  ZoneRef members_zone_;
+};
 
 }  // namespace
 
 ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string salt,
                        ViewSource view_source) {
-  return [current = std::move(current), salt = std::move(salt), revision = uint64_t{0},
-          stale = StaleSetRef(), view_source = std::move(view_source),
-          view = std::shared_ptr<const NodeView>(), members = std::vector<ZoneMember>(),
-          zone = std::shared_ptr<const Zone>()]() mutable {
-    if (auto next_view = view_source ? view_source() : nullptr; next_view != view) {
-      view = std::move(next_view);
-      std::vector<ZoneMember> next_members = ZoneMembersOf(*view);
-      if (next_members != members) zone = nullptr;
-      members = std::move(next_members);
-    }
-    const ClusterStateRef state = current();
-    if (zone == nullptr || state->services_revision() != revision || state->stale() != stale) {
-      stale = state->stale();
-      revision = state->services_revision();
-      zone = ZoneOf(*state, salt, members);
-    }
-    return zone;
+  return [current = std::move(current),
+          zones = ZoneCache(std::move(salt), std::move(view_source))](const Labels& name) mutable {
+    ClusterStateRef state = current();
+    return state->ready() ? zones.ZoneFor(std::move(state), name) : nullptr;
   };
 }
 

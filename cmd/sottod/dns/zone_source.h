@@ -1,4 +1,4 @@
-// Makes the DNS zone from a node's snapshots of the cluster state.
+// Makes DNS zones from a node's snapshots of the cluster state.
 //
 // Threads: the returned source has state, so one thread at a time calls it. Errors: none.
 #ifndef SOTTO_CMD_SOTTOD_DNS_ZONE_SOURCE_H_
@@ -16,7 +16,8 @@ namespace sotto::dns {
 
 using ViewSource = std::function<std::shared_ptr<const NodeView>()>;
 
-// The zone is rebuilt at the first query after a service or a member has changed. `salt`: see Zone.
+// Each service has its own zone, and the members have another. A zone is built at the first query
+// that needs it after a change. `salt`: see Zone.
 ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string salt,
                        ViewSource view_source = nullptr);
 

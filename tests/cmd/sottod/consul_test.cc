@@ -8,11 +8,13 @@
 #include <mutex>
 #include <set>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/http/http_listener.h"
 #include "cmd/sottod/consul/server.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "tests/cmd/sottod/changing_catalog.h"
 #include "tests/support/unix_http.h"
 #include "tests/support/wait.h"
 
@@ -133,6 +135,42 @@ class ConsulApi : public ::testing::Test {
   std::list<UnixHttp> clients_;
   std::unique_ptr<consul::Server> server_;
 };
+
+// What the clients of one service see.
+std::pair<std::vector<consul::CatalogInstance>, bool> ContentOf(const consul::Catalog& catalog,
+                                                                const std::string& service) {
+  const auto found = catalog.services().find(service);
+  if (found == catalog.services().end()) return {};
+  return {found->second.instances, catalog.IsPartial(service)};
+}
+
+TEST(ConsulCatalog, UpdatesGiveTheSameContentAsANewCatalog) {
+  ChangingCatalog source;
+  consul::Catalog catalog(1);
+  bool was_cut_off = false;
+  for (int step = 0; step < 1000; ++step) {
+    SCOPED_TRACE(step);
+    const consul::Catalog before = catalog;
+    for (size_t changes = 1 + source.Pick(3); changes > 0; --changes) source.Change();
+    catalog.Update(source.state(), source.view());
+    consul::Catalog fresh(1);
+    fresh.Update(source.state(), source.view());
+    ASSERT_EQ(catalog.nodes(), fresh.nodes());
+
+    const bool is_cut_off = source.state()->stale()->is_cut_off;
+    const bool all_changed = std::exchange(was_cut_off, is_cut_off) != is_cut_off;
+    bool any_changed = all_changed || catalog.nodes() != before.nodes();
+    for (const char* spelling : ChangingCatalog::kServices) {
+      const std::string name = absl::AsciiStrToLower(spelling);
+      ASSERT_EQ(ContentOf(catalog, name), ContentOf(fresh, name)) << name;
+      const bool changed = all_changed || ContentOf(catalog, name) != ContentOf(before, name);
+      any_changed |= changed;
+      if (!changed && !catalog.services().contains(name)) continue;  // these share one index
+      ASSERT_EQ(catalog.IndexOf(name) > before.IndexOf(name), changed) << name;
+    }
+    ASSERT_EQ(catalog.index() > before.index(), any_changed);
+  }
+}
 
 TEST_F(ConsulApi, ListsOneSpellingOfAName) {
   Put("n3", {{.name = "WEB", .id = "web", .port = 80}});

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
@@ -23,6 +24,7 @@
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/state/state_update.h"
+#include "tests/cmd/sottod/changing_catalog.h"
 
 namespace sotto::dns {
 namespace {
@@ -116,7 +118,7 @@ class DnsAnswers : public ::testing::Test {
   }
 
   std::shared_ptr<const Zone> zone_;
-  Responder responder_{"s.test", [this] { return zone_; }};
+  Responder responder_{"s.test", [this](const Labels&) { return zone_; }};
 };
 
 TEST_F(DnsAnswers, ListsEachServedAddressOnce) {
@@ -156,7 +158,7 @@ TEST_F(DnsAnswers, AnExistingNameWithoutRecordsIsNoErrorWithSoa) {
 TEST(DnsNames, MayIncludeTheDatacenter) {
   const std::vector<ZoneMember> members = {{"n1", {*ParseEndpoint("10.0.0.9:1")}}};
   auto zone = std::make_shared<const Zone>(ManyInstances(1), "n1", false, members);
-  Responder responder("consul", [&zone] { return zone; }, {.datacenter = "dc1"});
+  Responder responder("consul", [&zone](const Labels&) { return zone; }, {.datacenter = "dc1"});
   const auto ask = [&responder](const std::string& name) {
     return Reply(responder.Answer(QueryFor(name, LDNS_RR_TYPE_A), Transport::kUdp));
   };
@@ -219,6 +221,81 @@ TEST_F(DnsAnswers, AllOmitsTheHiddenDocumentOfALiveMember) {
   }
 }
 
+TEST(DnsZones, AChangeKeepsTheZonesAndRepliesOfOtherServices) {
+  ClusterStateRef state = std::make_shared<ClusterState>();
+  const auto offer = [&state](uint16_t db_port) {
+    const auto entries = std::make_shared<const StateEntries>(
+        *ApplyStateUpdate({}, {.offer = {{"web", "1", "10.0.0.1", 80},
+                                         {"web", "2", "10.0.0.2", 80},
+                                         {"db", "db", "10.0.0.3", db_port}}}));
+    state = state->With({{"a", StateDocument{"a", 1, entries, true}}}, true);
+  };
+  const ZoneSource source = FollowState([&state] { return state; }, "");
+  Responder responder("s.test", std::cref(source));
+  const auto first_address = [&responder] {
+    const Wire query = QueryFor("web.s.test", LDNS_RR_TYPE_A);
+    return Reply(responder.Answer(query, Transport::kUdp)).answer.at(0);
+  };
+  offer(1);
+  const auto web = source({"web"}), db = source({"db"});
+  const std::string first = first_address();
+  offer(2);
+  EXPECT_EQ(source({"web"}), web);
+  EXPECT_NE(source({"db"}), db);
+  EXPECT_NE(first_address(), first) << "a new reply would restart the rotation";
+}
+
+Zone WholeZone(const ClusterState& state, const NodeView& view) {
+  std::vector<ZoneInstance> instances;
+  const auto all = state.Instances("", InstanceFilter::kAll);
+  for (const ServiceInstance& one : *all) {
+    const bool is_partial =
+        state.stale()->unverified.contains(absl::AsciiStrToLower(one.service.name));
+    instances.push_back({one.service.name, one.endpoint, 256,
+                         one.served || state.StateOf(one.member) != nullptr, one.served,
+                         one.service.tags, is_partial, one.member_state, one.stale, one.fallback,
+                         one.unchecked});
+  }
+  std::vector<ZoneMember> members;
+  for (const MemberInfo& member : view.members) {
+    if (member.state > MemberState::kDead) continue;
+    members.push_back({member.name, {}});
+    if (member.state != MemberState::kDead) members.back().addresses = member.claims->addresses;
+  }
+  return Zone(instances, "", state.stale()->is_cut_off, members);
+}
+
+TEST(DnsZones, AnswerAsOneZoneOfAllInstancesWould) {
+  Texts names = {"_tcp",          "_tcp.all",      "_blue",         "_red",    "_._tcp",     "dc1",
+                 "0a000001.addr", "0a000002.addr", "0a000009.addr", "n1.node", "n2.node.dc1"};
+  for (const std::string service : ChangingCatalog::kServices) {
+    for (const char* form : {"$", "$.all", "$.service", "$.service.dc1", "blue.$", "_$._tcp",
+                             "_$._blue", "_$._tcp.all.service"}) {
+      names.push_back(absl::StrReplaceAll(form, {{"$", service}}));
+    }
+  }
+  ChangingCatalog catalog;
+  const ReplyOptions options{.datacenter = "dc1"};
+  Responder responder(
+      "s.test", FollowState([&] { return catalog.state(); }, "", [&] { return catalog.view(); }),
+      options);
+  for (int step = 0; step < 400; ++step) {
+    catalog.Change();
+    const auto whole = std::make_shared<const Zone>(WholeZone(*catalog.state(), *catalog.view()));
+    Responder reference(
+        "s.test", [&whole](const Labels&) { return whole; }, options);
+    for (const std::string& name : names) {
+      if (catalog.Pick(2) == 0) continue;  // so that some zones miss several changes
+      const Wire query =
+          QueryFor(name + ".s.test", name[0] == '_' ? LDNS_RR_TYPE_SRV : LDNS_RR_TYPE_A);
+      const Reply reply(responder.Answer(query, Transport::kTcp));
+      const Reply expected(reference.Answer(query, Transport::kTcp));
+      ASSERT_EQ(reply.rcode, expected.rcode) << name << " at step " << step;
+      ASSERT_THAT(reply.answer, ::testing::UnorderedElementsAreArray(expected.answer)) << step;
+    }
+  }
+}
+
 TEST_F(DnsAnswers, ACachedReplyKeepsTheLetterCaseOfEachQuery) {
   for (const std::string name : {"wEb.S.tEsT", "WEB.s.TEST"}) {
     EXPECT_THAT(Ask(name, LDNS_RR_TYPE_AAAA).answer, ElementsAre(name + ". AAAA fd00::1"));
@@ -242,7 +319,8 @@ TEST_F(DnsAnswers, ACutOffNodeFailsInsteadOfDenyingAService) {
 
 TEST_F(DnsAnswers, ALimitedReplyRotatesThroughAllAddresses) {
   Serve(ManyInstances(300));
-  Responder limited("s.test", [this] { return zone_; }, {.ttl_s = 5, .addresses_max = 2});
+  Responder limited("s.test", [this](const Labels&) { return zone_; },
+                    {.ttl_s = 5, .addresses_max = 2});
   std::set<std::string> first;
   for (int i = 0; i < 300; ++i) {
     const Reply reply(limited.Answer(QueryFor("web.s.test", LDNS_RR_TYPE_A, 512), Transport::kUdp));
@@ -319,7 +397,7 @@ class DnsOverTcp : public ::testing::Test {
   void Start(const ServerLimits& limits) {
     server_ = *Server::Open(*ParseIp("127.0.0.1"), limits);
     const auto zone = std::make_shared<const Zone>(ManyInstances(1), "");
-    server_->Start(Responder("s.test", [zone] { return zone; }));
+    server_->Start(Responder("s.test", [zone](const Labels&) { return zone; }));
   }
 
   Descriptor Connect() const {
