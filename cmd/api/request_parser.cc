@@ -21,7 +21,6 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr size_t kUrlBytesMax = 2048;
 constexpr size_t kJsonDepthMax = 8;
 
 std::string Quoted(std::string_view text) {

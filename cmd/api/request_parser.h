@@ -16,6 +16,8 @@
 
 namespace sotto::api {
 
+inline constexpr size_t kUrlBytesMax = 2048;
+
 absl::Status BadRequest(std::string_view message);
 
 // The method and the URL of a request, decoded.

@@ -42,7 +42,7 @@ SOTTO_MESSAGE(StateUpdated, "", SOTTO_FIELD(version), SOTTO_FIELD(changed, kOpti
               SOTTO_FIELD(taken_over, kOmitIfEmpty));
 
 SOTTO_MESSAGE(ServicesRequest, "", SOTTO_FIELD(name, kOmitIfEmpty), SOTTO_FIELD(all, kOmitIfEmpty),
-              SOTTO_FIELD(tag, kOmitIfEmpty));
+              SOTTO_FIELD(tag, kOmitIfEmpty), SOTTO_FIELD(names, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Instance, "instance", SOTTO_FIELD(service), SOTTO_FIELD(id), SOTTO_FIELD(member),
               SOTTO_FIELD(member_state), SOTTO_FIELD(address), SOTTO_FIELD(port),

@@ -63,9 +63,10 @@ struct StateUpdated {
 };
 
 struct ServicesRequest {
-  std::string name;   // empty: all services
-  bool all = false;   // also the instances that are not served
-  std::string tag{};  // empty: with any tags
+  std::string name;     // empty: all services
+  bool all = false;     // also the instances that are not served
+  std::string tag{};    // empty: with any tags
+  std::string names{};  // more services, separated by commas
   static const Type& Describe();
 };
 

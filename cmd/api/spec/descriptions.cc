@@ -102,6 +102,8 @@ constexpr FieldDescription kFieldDescriptions[] = {
     {TypeOf<DocumentChange>, "unset",
      "The removed keys, or all keys of a member that died or left."},
     {TypeOf<ServicesRequest>, "name", "Return only this service."},
+    {TypeOf<ServicesRequest>, "names",
+     "Return only these services, and that of `name`. Separate them with commas."},
     {TypeOf<ServicesRequest>, "all", "Also return the instances that are not served."},
     {TypeOf<ServicesRequest>, "tag", "Return only instances with this tag."},
     {TypeOf<Instance>, "service", "The service's name."},

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
 #include "cmd/api/request_parser.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
@@ -132,11 +134,26 @@ absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterStat
   return list;
 }
 
+std::set<std::string> ServicesNamedBy(const api::ServicesRequest& request) {
+  std::set<std::string> names;
+  if (!request.name.empty()) names.insert(request.name);
+  if (request.names.empty()) return names;
+  for (const auto name : absl::StrSplit(request.names, ',')) names.emplace(name);
+  return names;
+}
+
 absl::StatusOr<std::vector<ServiceInstance>> ListInstances(const ClusterState& state,
                                                            const api::ServicesRequest& request) {
-  if (!request.name.empty()) SOTTO_RETURN_IF_ERROR(ValidateServiceName(request.name));
-  return state.InstancesWithTag(request.name, request.tag,
-                                request.all ? InstanceFilter::kAll : InstanceFilter::kServed);
+  const InstanceFilter filter = request.all ? InstanceFilter::kAll : InstanceFilter::kServed;
+  const std::set<std::string> names = ServicesNamedBy(request);
+  if (names.empty()) return state.InstancesWithTag("", request.tag, filter);
+  std::vector<ServiceInstance> instances;
+  for (const std::string& name : names) {
+    SOTTO_RETURN_IF_ERROR(ValidateServiceName(name));
+    SOTTO_ASSIGN_OR_RETURN(auto found, state.InstancesWithTag(name, request.tag, filter));
+    std::ranges::move(found, std::back_inserter(instances));
+  }
+  return instances;
 }
 
 absl::StatusOr<api::KeyOwners> FindOwners(const ClusterState& state,

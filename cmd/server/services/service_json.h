@@ -4,6 +4,7 @@
 #ifndef SOTTO_CMD_SERVER_SERVICES_SERVICE_JSON_H_
 #define SOTTO_CMD_SERVER_SERVICES_SERVICE_JSON_H_
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,8 @@ absl::StatusOr<StateUpdate> StateUpdateOf(const api::StateUpdateRequest& request
 absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterState& state,
                                                                const api::StateRequest& request,
                                                                const std::string& self);
+// Empty if the request selects all services. The names are not validated.
+std::set<std::string> ServicesNamedBy(const api::ServicesRequest& request);
 // STATE_NOT_READY, SERVICE_INVALID.
 absl::StatusOr<std::vector<ServiceInstance>> ListInstances(const ClusterState& state,
                                                            const api::ServicesRequest& request);

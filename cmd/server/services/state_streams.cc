@@ -1,7 +1,8 @@
 #include "cmd/server/services/state_streams.h"
 
-#include <cstdint>
+#include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "cmd/server/services/service_json.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/state/service_index.h"
 
 namespace sotto {
 namespace {
@@ -56,8 +58,9 @@ class InstanceStream final : public HttpStream {
 
   std::string Take() override {
     const ClusterStateRef now = node_.State();
-    if (revision_ == now->services_revision()) return "";
-    revision_ = now->services_revision();
+    if (!now->ready() || now == seen_) return "";
+    const ClusterStateRef before = std::exchange(seen_, now);
+    if (before != nullptr && !SelectsAnyOf(now->ServicesChangedSince(*before))) return "";
     auto instances = ListInstances(*now, request_);
     if (!instances.ok() || sent_ == *instances) return "";
     const std::vector<api::Instance> list = ToApi(*instances);
@@ -67,10 +70,17 @@ class InstanceStream final : public HttpStream {
   State state() const override { return State::kOpen; }
 
  private:
+  bool SelectsAnyOf(const std::set<std::string>& services) const {
+    if (names_.empty()) return !services.empty();
+    return std::ranges::any_of(
+        names_, [&](const std::string& name) { return services.contains(LowerCaseName(name)); });
+  }
+
   const Node& node_;
   const std::string self_;
   const api::ServicesRequest request_;
-  std::optional<uint64_t> revision_;
+  const std::set<std::string> names_ = ServicesNamedBy(request_);
+  ClusterStateRef seen_;
   std::optional<std::vector<ServiceInstance>> sent_;
 };
 

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <ostream>
@@ -18,6 +19,8 @@
 #include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
+#include "cmd/api/codec.h"
+#include "cmd/api/request_parser.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -106,13 +109,31 @@ absl::StatusOr<ServiceTemplate> LoadTemplate(const std::string& path) {
   return parsed;
 }
 
-// With one service, changes of other services do not wake this process.
+// It names the template's services, so that changes of other services do not wake this process.
 api::ServicesRequest RequestFor(const ServiceTemplate& source) {
+  if (source.needs().all_services) return {.all = true};
   std::set<std::string> services;
   for (const std::string& list : source.needs().lists)
     services.insert(list.substr(0, list.find('.')));
-  const bool has_one = services.size() == 1 && !source.needs().all_services;
-  return {.name = has_one ? *services.begin() : "", .all = true};
+  // Without a service, the request only shows that sottod is ready, so any name will do.
+  if (services.empty()) return {.name = "none", .all = true};
+  if (services.size() == 1) return {.name = *services.begin(), .all = true};
+  api::ServicesRequest request{.all = true, .names = absl::StrJoin(services, ",")};
+  if (api::TargetOf(api::kGetServicesStream, request).size() > api::kUrlBytesMax) {
+    request.names.clear();
+  }
+  return request;
+}
+
+// Calls `send` with the request for the template's services.
+absl::Status SendServicesRequest(
+    const ServiceTemplate& source,
+    const std::function<absl::Status(const api::ServicesRequest&)>& send) {
+  const api::ServicesRequest request = RequestFor(source);
+  absl::Status status = send(request);
+  // COMPAT(0.9.0): its daemon refuses `names`, so ask it for all services.
+  if (!request.names.empty() && api::IsUnknownOption(status)) return send({.all = true});
+  return status;
 }
 
 absl::StatusOr<std::vector<api::Member>> MembersFor(Context& context,
@@ -135,8 +156,13 @@ absl::Status CheckHasTags(const ServiceTemplate& source, const boost::json::valu
 
 absl::StatusOr<std::string> RenderNow(Context& context, const ServiceTemplate& source,
                                       const RenderFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(const auto answer,
-                         CallStateRoute(context, api::kGetServices, RequestFor(source)));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  api::Response<std::vector<api::Instance>> answer;
+  const auto call = [&](const api::ServicesRequest& request) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(answer, client.Call(api::kGetServices, request));
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(api::ExplainOldDaemon(SendServicesRequest(source, call)));
   SOTTO_ASSIGN_OR_RETURN(const auto members, MembersFor(context, source));
   SOTTO_RETURN_IF_ERROR(CheckHasTags(source, answer.json));
   // There are no last lists, so a loop must not drop a failing service unnoticed.
@@ -185,7 +211,9 @@ class RenderLoop {
     handler.tick_s = kRenderTickSeconds;
     while (!interrupt_.raised()) {
       const absl::Status status =
-          client.Watch(api::kGetServicesStream, RequestFor(source_), handler);
+          SendServicesRequest(source_, [&](const api::ServicesRequest& request) {
+            return client.Watch(api::kGetServicesStream, request, handler);
+          });
       is_connected_ = false;
       if (!status.ok()) {
         // A wrong socket or a missing permission shows as a failed start.
@@ -230,7 +258,8 @@ class RenderLoop {
       Warn(loaded.status(), "sotto keeps the previous template.", &template_warning_);
       return true;
     }
-    const bool same_stream = RequestFor(*loaded).name == RequestFor(source_).name;
+    const bool same_stream = api::TargetOf(api::kGetServicesStream, RequestFor(*loaded)) ==
+                             api::TargetOf(api::kGetServicesStream, RequestFor(source_));
     source_ = *std::move(loaded);
     context_.Note("Read " + Escape(flags_.template_path) + " again.");
     if (!same_stream) instances_.reset();

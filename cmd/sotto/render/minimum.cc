@@ -115,7 +115,7 @@ absl::StatusOr<LastGoodLists::Selection> LastGoodLists::Select(
     if (std::ranges::any_of(list, evidence.may_exist)) wanted[name];
   }
   std::erase_if(lists_, [&wanted](const auto& list) { return !wanted.contains(list.first); });
-  const InstanceIndex listed = IndexOfInstances(instances);
+  std::optional<InstanceIndex> listed;  // only a held list needs it
   std::string shortages;
   bool is_complete = true;
   for (auto& [name, candidates] : wanted) {
@@ -134,7 +134,8 @@ absl::StatusOr<LastGoodLists::Selection> LastGoodLists::Select(
     if (const auto last = lists_.find(name); last != lists_.end()) {
       const std::string lacks_branch =
           absl::StrCat("the template has no ", missing_branch, " section for an empty list");
-      HeldList list = HoldList(name, last->second, candidates.served, listed, evidence);
+      if (!listed) listed = IndexOfInstances(instances);
+      HeldList list = HoldList(name, last->second, candidates.served, *listed, evidence);
       if (list.instances.empty() && !list.withdrawn.empty() && !missing_branch.empty()) {
         list.instances = std::move(list.withdrawn);
         shortage = "keeps an instance that was drained or removed, because " + lacks_branch;
