@@ -51,6 +51,11 @@ def _offer_everywhere(cluster: ServiceCluster) -> None:
     cluster.wait_for_addresses("web", nodes)
 
 
+def _offer_others(cluster: ServiceCluster, count: int) -> None:
+    for node, number in itertools.product(range(len(cluster.names)), range(count)):
+        post(cluster, node, "/v1/services", {"name": f"other-{number}", "port": 9000 + number})
+
+
 def visibility(cluster: ServiceCluster, changes: int) -> list[float]:
     """From the start of a write until the state stream of the last node has delivered it."""
     count = len(cluster.names)
@@ -170,9 +175,7 @@ def dns_rate(cluster: ServiceCluster, seconds: float, busy: bool) -> tuple[float
 
     With `busy`, each node has 64 instances, and one of them changes four times a second.
     """
-    nodes = list(range(len(cluster.names)))
-    for node, number in itertools.product(nodes, range(63 if busy else 0)):
-        post(cluster, node, "/v1/services", {"name": f"other-{number}", "port": 9000 + number})
+    _offer_others(cluster, 63 if busy else 0)
     _offer_everywhere(cluster)
 
     def change_instances() -> None:
@@ -182,6 +185,30 @@ def dns_rate(cluster: ServiceCluster, seconds: float, busy: bool) -> tuple[float
             time.sleep(WRITE_PAUSE_S)
 
     return dnsperf(cluster, 0, DNS_PORT, "sotto.internal", seconds, change_instances)
+
+
+def dns_delays(cluster: ServiceCluster, changes: int) -> list[float]:
+    """The times of A queries for web, while another service changes ten times a second.
+
+    Each node has 64 instances. The queries are 5 ms apart, so one in twenty follows a change.
+    """
+    _offer_others(cluster, 63)
+    _offer_everywhere(cluster)
+    count = len(cluster.names)
+    wait_for("the first node has all instances",
+             lambda: len(cluster.data(0, "services")) == 64 * count)
+    times = []
+    for change in range(changes):
+        end = time.monotonic() + 0.1
+        post(cluster, change % count, "/v1/services", {"name": "other-0", "port": 10_000 + change})
+        while True:
+            began = time.monotonic()
+            is_answered = cluster.resolve(0, "web")
+            times.append(time.monotonic() - began if is_answered else float("inf"))
+            time.sleep(0.005)
+            if time.monotonic() >= end:
+                break
+    return times
 
 
 def dnsperf(cluster: Cluster, node: int, port: int, domain: str, seconds: float,
