@@ -87,6 +87,7 @@ absl::StatusOr<std::shared_ptr<NodeParts>> NodeParts::Create(
   self.boot_number = options.boot_number;
   // Peers treat a member without these bits as unsupported.
   self.capabilities = kCapabilityStreamQueries | kCapabilityHangUp;
+  self.capabilities |= kCapabilityDirectEvents;
   self.tags = options.tags;
   std::sort(self.tags.begin(), self.tags.end());
   if (options.seed == 0) {

@@ -17,6 +17,10 @@ size_t SizeOfEntries(const std::vector<EndedProcess>& entries) {
   return bytes;
 }
 
+size_t SizeOfIds(const std::vector<uint64_t>& ids) {
+  return kFrameBytes + 3 + ids.size() * sizeof(uint64_t);
+}
+
 struct SizeOf {
   size_t operator()(const Ping&) const { return kFrameBytes + kFixed64Bytes; }
   size_t operator()(const Ack& ack) const {
@@ -42,6 +46,10 @@ struct SizeOf {
     return kFrameBytes + 3 * kVarintBytes + SizeOfEntries(ended.entries) +
            SizeOfEntries(ended.oldest);
   }
+  size_t operator()(const DirectEvent&) const { return kFrameBytes + kVarintBytes; }
+  size_t operator()(const EventReceipt&) const { return kFrameBytes + kFixed64Bytes; }
+  size_t operator()(const EventOffer& offer) const { return SizeOfIds(offer.ids); }
+  size_t operator()(const WantEvents& request) const { return SizeOfIds(request.ids); }
 };
 
 }  // namespace

@@ -105,8 +105,36 @@ struct EndedProcesses {
   friend bool operator==(const EndedProcesses&, const EndedProcesses&) = default;
 };
 
-using Message = std::variant<Ping, Ack, IndirectPing, Nack, WantOwner, AnswerReceipt, AppDatagram,
-                             StateDelta, LeaseDatagram, EndedProcesses>;
+// The next four deliver user events without gossip (events/direct_delivery.h). An event's id is
+// PrefixOf its hash.
+
+// The packet's only statement is a user event, and its sender gives each member a copy.
+struct DirectEvent {
+  uint32_t members = 0;  // the live members in the sender's list, the sender included
+  friend bool operator==(const DirectEvent&, const DirectEvent&) = default;
+};
+
+// The receiver of a DirectEvent has stored the event.
+struct EventReceipt {
+  uint64_t id = 0;
+  friend bool operator==(const EventReceipt&, const EventReceipt&) = default;
+};
+
+// Recent direct events that the sender of a ping or ack holds.
+struct EventOffer {
+  std::vector<uint64_t> ids;
+  friend bool operator==(const EventOffer&, const EventOffer&) = default;
+};
+
+// The offered events that a member lacks.
+struct WantEvents {
+  std::vector<uint64_t> ids;
+  friend bool operator==(const WantEvents&, const WantEvents&) = default;
+};
+
+using Message =
+    std::variant<Ping, Ack, IndirectPing, Nack, WantOwner, AnswerReceipt, AppDatagram, StateDelta,
+                 LeaseDatagram, EndedProcesses, DirectEvent, EventReceipt, EventOffer, WantEvents>;
 
 // One datagram's content. Statements ride behind the messages.
 struct Packet {

@@ -23,6 +23,11 @@ struct IsDirectMessage {
   bool operator()(const LeaseDatagram& /*message*/) const { return false; }
   // EndedExchange does not store or relay a limited host's entries.
   bool operator()(const EndedProcesses& /*message*/) const { return false; }
+  // The rule of the event's signer decides, as for an event that arrives by gossip.
+  bool operator()(const DirectEvent& /*message*/) const { return false; }
+  bool operator()(const EventReceipt& /*message*/) const { return false; }
+  bool operator()(const EventOffer& /*message*/) const { return false; }
+  bool operator()(const WantEvents& /*message*/) const { return false; }
 };
 
 }  // namespace

@@ -51,7 +51,9 @@ ProtocolRouter::ProtocolRouter(const ProtocolOptions& options, SelfIdentity iden
       state(AddExtension<StateReplicator>()),
       leases(AddExtension<LeaseChannel>()),
       ended(AddExtension<EndedExchange>()) {
-  gossip.SetProbeAttachment(std::bind_front(&EndedExchange::TakeMessageFor, &ended));
+  // Offers come first, because they expire.
+  gossip.AddProbeAttachment(std::bind_front(&UserEvents::OfferFor, &events));
+  gossip.AddProbeAttachment(std::bind_front(&EndedExchange::TakeMessageFor, &ended));
 }
 
 void ProtocolRouter::NotifyExtensions() {
@@ -243,7 +245,10 @@ void ProtocolRouter::OnPacket(const Source& from, const Packet& packet) {
     return;
   }
   OnTraffic();
-  for (const StatementRef& statement : packet.statements) Apply(statement, member, false);
+  const DirectEvent* direct = DirectEventIn(packet, *member);
+  if (!direct) {
+    for (const StatementRef& statement : packet.statements) Apply(statement, member, false);
+  }
   // One of these statements may have replaced the sender with a later process.
   if (!member->Runs(from.boot_id)) {
     ++ctx.counters.ignored;
@@ -257,7 +262,11 @@ void ProtocolRouter::OnPacket(const Source& from, const Packet& packet) {
   member->heard = ctx.now;
   detector.suspicions().NotePacketFrom(*member);
   NotifyExtensions();
-  OnMessages(*member, packet.messages);
+  if (direct) {
+    events.OnDirectCopy(*member, packet.statements.front(), *direct);
+  } else {
+    OnMessages(*member, packet.messages);
+  }
   detector.suspicions().NotifyIfAccused(*member);
 }
 

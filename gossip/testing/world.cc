@@ -123,6 +123,7 @@ void World::Boot(Node& node) {
   for (uint8_t& byte : self.boot_id.bytes) byte = static_cast<uint8_t>(ids_.Next());
   self.boot_number = node.disk_boot;
   self.addresses = {testing::FakeEndpoint(node.index)};
+  if (node.has_direct_events) self.capabilities = kCapabilityDirectEvents;
   invariants_.OnStart(node.index, node.name);
   Note(node, "boot", kNobody, nullptr, "number " + std::to_string(node.disk_boot));
   node.core = std::make_unique<Protocol>(node.protocol.value_or(options_.protocol), self,
@@ -252,6 +253,7 @@ void World::AddContact(uint32_t index, uint32_t contact) {
 void World::UseProtocol(uint32_t node, const ProtocolOptions& options) {
   At(node).protocol = options;
 }
+void World::DisableDirectEvents(uint32_t node) { At(node).has_direct_events = false; }
 void World::ForgeRefusals(uint32_t of, bool forges) { At(of).refusals_forged = forges; }
 void World::Rename(uint32_t node, std::string name) { At(node).name = std::move(name); }
 void World::FailDisk(uint32_t node, bool fails) { At(node).disk_fails = fails; }

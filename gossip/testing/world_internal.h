@@ -73,6 +73,7 @@ struct World::Node {
   uint32_t disk_boot = 0;
   bool disk_fails = false;
   bool refusals_forged = false;
+  bool has_direct_events = true;
   std::optional<ProtocolOptions> protocol;  // nothing: the world's
   int busy_percent = 0;
   std::set<uint32_t> refuses;  // addresses to which this machine lets nothing out

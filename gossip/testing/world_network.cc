@@ -37,6 +37,18 @@ struct MessageText {
   std::string operator()(const EndedProcesses& m) const {
     return std::to_string(m.entries.size()) + " ended";
   }
+  std::string operator()(const DirectEvent& m) const {
+    return "direct to " + std::to_string(m.members);
+  }
+  std::string operator()(const EventReceipt& m) const {
+    return "event receipt " + std::to_string(m.id % 9973);
+  }
+  std::string operator()(const EventOffer& m) const {
+    return "offer of " + std::to_string(m.ids.size());
+  }
+  std::string operator()(const WantEvents& m) const {
+    return "request for " + std::to_string(m.ids.size());
+  }
 };
 
 std::string Describe(const Message& message) { return std::visit(MessageText(), message); }

@@ -170,6 +170,10 @@ std::optional<EndedProcesses> EndedProcessesOf(const WireProbe& in) {
   return in.has_ended() ? DecodeEndedProcesses(in.ended()) : std::nullopt;
 }
 
+std::vector<uint64_t> EventIdsOf(const wire::EventIds& in) {
+  return {in.ids().begin(), in.ids().end()};
+}
+
 struct MessageEncoder {
   wire::Message* out;
 
@@ -197,6 +201,16 @@ struct MessageEncoder {
   }
   void operator()(const EndedProcesses& m) const {
     PutEndedProcesses(m, out->mutable_ended_processes());
+  }
+  void operator()(const DirectEvent& m) const {
+    out->mutable_direct_event()->set_members(m.members);
+  }
+  void operator()(const EventReceipt& m) const { out->mutable_event_receipt()->set_id(m.id); }
+  void operator()(const EventOffer& m) const {
+    out->mutable_event_offer()->mutable_ids()->Add(m.ids.begin(), m.ids.end());
+  }
+  void operator()(const WantEvents& m) const {
+    out->mutable_want_events()->mutable_ids()->Add(m.ids.begin(), m.ids.end());
   }
 };
 
@@ -238,6 +252,18 @@ bool DecodeMessage(const wire::Message& in, std::vector<Message>* out) {
       out->push_back(*std::move(ended));
       return true;
     }
+    case wire::Message::kDirectEvent:
+      out->push_back(DirectEvent{in.direct_event().members()});
+      return true;
+    case wire::Message::kEventReceipt:
+      out->push_back(EventReceipt{in.event_receipt().id()});
+      return true;
+    case wire::Message::kEventOffer:
+      out->push_back(EventOffer{EventIdsOf(in.event_offer())});
+      return true;
+    case wire::Message::kWantEvents:
+      out->push_back(WantEvents{EventIdsOf(in.want_events())});
+      return true;
     case wire::Message::KIND_NOT_SET:
       return true;
   }

@@ -191,14 +191,19 @@ void Disseminator::SendMessages(MemberEntry& member, std::vector<Message> messag
   Send(member, std::move(packet));
 }
 
-// The attachment and waiting broadcasts share the room, so that neither starves the other.
+// The attachments and waiting broadcasts share the room, so that neither starves the other.
 size_t Disseminator::AttachToProbe(MemberEntry& member, Packet& packet, size_t room) {
   const auto is_probe = [](const Message& message) {
     return std::holds_alternative<Ping>(message) || std::holds_alternative<Ack>(message);
   };
-  if (!attachment_ || std::ranges::none_of(packet.messages, is_probe)) return 0;
-  std::optional<Message> message = attachment_(member, queue_.empty() ? room : room / 2);
-  return message ? WireSizeMax(packet.messages.emplace_back(std::move(*message))) : 0;
+  if (std::ranges::none_of(packet.messages, is_probe)) return 0;
+  const size_t share = queue_.empty() ? room : room / 2;
+  size_t used = 0;
+  for (const ProbeAttachment& attachment : attachments_) {
+    std::optional<Message> message = attachment(member, share - std::min(share, used));
+    if (message) used += WireSizeMax(packet.messages.emplace_back(std::move(*message)));
+  }
+  return used;
 }
 
 void Disseminator::SendToStale(const StatementRef& to, MemberEntry& member) {

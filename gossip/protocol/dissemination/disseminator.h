@@ -57,7 +57,9 @@ class Disseminator {
   void SendMessages(MemberEntry& member, std::vector<Message> messages);
   // SendMessages adds the result to each ping and ack. It must fit into `bytes`.
   using ProbeAttachment = std::function<std::optional<Message>(MemberEntry& to, size_t bytes)>;
-  void SetProbeAttachment(ProbeAttachment attachment) { attachment_ = std::move(attachment); }
+  void AddProbeAttachment(ProbeAttachment attachment) {
+    attachments_.push_back(std::move(attachment));
+  }
   // Sends the member's newest statement to an outdated process of that name, described by `to`.
   void SendToStale(const StatementRef& to, MemberEntry& member);
   void OnWantOwner(MemberEntry& from, std::string_view name);
@@ -89,7 +91,7 @@ class Disseminator {
   Membership& members_;
   BroadcastQueue queue_;
   GossipCircle circle_;
-  ProbeAttachment attachment_;
+  std::vector<ProbeAttachment> attachments_;
   std::deque<std::pair<Instant, uint32_t>> dead_;  // time of death and row number, oldest first
   Instant gossip_after_;
 };

@@ -27,6 +27,7 @@ const SaidEvent* EventIn(const StatementRef& statement) {
 UserEvents::UserEvents(const ExtensionHost& host, UserMessageGate& gate)
     : host_(host),
       gate_(gate),
+      direct_(host_, store_, kDirectTimer),
       gaps_(store_, host.options().sync_settle_max + kEventFetchTime),
       coalescer_(host.options().event_coalesce),
       digests_({host.options().sync_settle, host.options().sync_settle_max,
@@ -61,12 +62,34 @@ bool UserEvents::OnStatement(const StatementRef& statement, const MemberEntry* /
   return true;
 }
 
-bool UserEvents::Receive(const StatementRef& statement, Origin origin) {
+void UserEvents::OnDirectCopy(MemberEntry& from, const StatementRef& event,
+                              const DirectEvent& direct) {
+  if (!EventIn(event) || !gate_.IsAcceptable(*event)) {
+    ++host_.counters().ignored;
+    return;
+  }
+  Receive(event, Origin::kPeer, &direct);
+  if (store_.Judge(*event) == UserEventStore::Verdict::kKnown) {
+    host_.Send(from, EventReceipt{PrefixOf(event->hash)});
+  }
+  ReportGaps();
+}
+
+bool UserEvents::OnMessage(const MemberEntry& from, const Message& message) {
+  return direct_.OnMessage(*host_.members().Find(from.number), message);
+}
+
+void UserEvents::OnMemberChanged(std::string_view name, const MemberEntry* /*member*/) {
+  if (host_.self().leaving && name == host_.self().name()) direct_.GossipUnacknowledged();
+}
+
+bool UserEvents::Receive(const StatementRef& statement, Origin origin, const DirectEvent* direct) {
   const auto& said = std::get<SaidEvent>(*statement->said);
   const bool is_expected = !IsHistory(origin) && statement->signer != host_.self().name();
   switch (store_.Judge(*statement)) {
     case UserEventStore::Verdict::kKnown:
       ++host_.counters().events_duplicate;
+      if (!direct) direct_.GossipOnce(statement);
       return false;
     case UserEventStore::Verdict::kOld:
       ++host_.counters().events_old;
@@ -86,8 +109,14 @@ bool UserEvents::Receive(const StatementRef& statement, Origin origin) {
     ++host_.counters().forbidden;
     return true;
   }
-  // This sends nothing before the node has announced itself, so a joiner repeats no history.
-  host_.Broadcast(statement);
+  if (origin == Origin::kOwn) {
+    direct_.Send(statement);
+  } else if (direct) {
+    direct_.OnFirstCopy(statement, *direct);
+  } else {
+    // This sends nothing before the node has announced itself, so a joiner repeats no history.
+    host_.Broadcast(statement);
+  }
   Deliver(*statement, origin);
   return true;
 }
@@ -114,6 +143,7 @@ void UserEvents::Deliver(const Statement& statement, Origin origin) {
 void UserEvents::OnTimer(uint32_t timer) {
   if (timer == kSyncTimer) return StartSync();
   if (timer == kGapTimer) return ReportGaps();
+  if (timer == kDirectTimer) return direct_.OnTimer();
   for (UserEvent& event : coalescer_.TakeDue(host_.now())) {
     host_.Output(DeliverUserEvent{std::move(event)});
   }

@@ -1,12 +1,13 @@
-// The extension for user events. It broadcasts them, delivers each once, and fetches missed ones
-// when the digests on acks differ (docs/internals/protocol.md, Events and queries). It reports
-// those that it cannot fetch.
+// The extension for user events. It sends them directly or by gossip, delivers each once, and
+// fetches missed ones when the digests on acks differ (docs/internals/protocol.md, Events and
+// queries). It reports those that it cannot fetch.
 //
 // Ownership: it owns the recent events. Threads: none.
 // Errors: Prepare returns why an event is refused. A bad incoming event is counted.
 #ifndef SOTTO_GOSSIP_PROTOCOL_EVENTS_USER_EVENTS_H_
 #define SOTTO_GOSSIP_PROTOCOL_EVENTS_USER_EVENTS_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -14,6 +15,7 @@
 #include <string_view>
 
 #include "gossip/protocol/events/digest_watch.h"
+#include "gossip/protocol/events/direct_delivery.h"
 #include "gossip/protocol/events/event_gaps.h"
 #include "gossip/protocol/events/event_store.h"
 #include "gossip/protocol/events/user_message_gate.h"
@@ -32,9 +34,17 @@ class UserEvents final : public Extension {
   // Applies the events that a sync brought. `clock` is the peer's Lamport time.
   void ApplyDelta(const Source& from, SyncSide side, std::span<const StatementRef> events,
                   uint64_t clock);
+  // The parts of a packet that DirectEventIn has recognized.
+  void OnDirectCopy(MemberEntry& from, const StatementRef& event, const DirectEvent& direct);
+  // The attachment for a ping or ack, if it fits into `bytes`.
+  std::optional<EventOffer> OfferFor(const MemberEntry& member, size_t bytes) const {
+    return direct_.OfferFor(member, bytes);
+  }
 
   bool OnStatement(const StatementRef& statement, const MemberEntry* source) override;
   bool OnSigned(const StatementRef& statement) override;
+  bool OnMessage(const MemberEntry& from, const Message& message) override;
+  void OnMemberChanged(std::string_view name, const MemberEntry* member) override;
   void OnTimer(uint32_t timer) override;
   void AddDigest(Ack& ack) const override;
   void OnAck(const MemberEntry& from, const Ack& ack) override;
@@ -43,7 +53,7 @@ class UserEvents final : public Extension {
   void OnUntrusted(std::span<const Hash256> certificates) override;
 
  private:
-  enum Timer : uint32_t { kSyncTimer, kCoalesceTimer, kGapTimer };
+  enum Timer : uint32_t { kSyncTimer, kCoalesceTimer, kGapTimer, kDirectTimer };
   // kHistory is an event that was sent before this node joined.
   enum class Origin : uint8_t { kOwn, kPeer, kHistory };
   struct RunningSync {
@@ -51,8 +61,8 @@ class UserEvents final : public Extension {
     uint64_t digest_before = 0;
   };
 
-  // True if the event was new and is delivered.
-  bool Receive(const StatementRef& statement, Origin origin);
+  // True if the event was new and is stored. `direct` is set for a copy from its sender.
+  bool Receive(const StatementRef& statement, Origin origin, const DirectEvent* direct = nullptr);
   void Deliver(const Statement& statement, Origin origin);
   bool IsHistory(Origin origin) const;
   void ReportGaps();
@@ -64,6 +74,7 @@ class UserEvents final : public Extension {
   ExtensionHost host_;
   UserMessageGate& gate_;
   UserEventStore store_;
+  DirectDelivery direct_;
   EventGaps gaps_;
   EventCoalescer coalescer_;
   DigestWatch digests_;

@@ -52,6 +52,7 @@ struct MemberLimits {
   TokenBucket warnings;                     // what it is told unasked, since it accuses in vain
   TokenBucket wants;                        // what it asks for
   TokenBucket datagrams_out, datagrams_in;  // of applications, to it and from it
+  TokenBucket event_repairs;  // requests for user events to it, and replies to its own
 };
 
 // What RoundTripMeter knows about the link to a member. It outlasts the member's restarts.
@@ -82,6 +83,10 @@ struct MemberEntry {
   bool IsLiving() const { return living_slot >= 0; }
   // Whether this boot id belongs to the member's current process.
   bool Runs(const BootId& boot_id) const { return alive && alive->alive->boot_id == boot_id; }
+  // Whether the member's last Alive has this capability bit.
+  bool Announces(uint64_t capability) const {
+    return alive && (alive->alive->capabilities & capability) != 0;
+  }
   // Dead or forgotten by this node's conclusion: only a higher incarnation of the owner's returns
   // it.
   bool IsCondemned() const {

@@ -104,6 +104,9 @@ TEST_F(NodeSaidTest, AnEventIsToldOnceToEverybodyAndLaterAsHistory) {
   auto c = Joined("c", *a);
   ASSERT_TRUE(Eventually([&] { return Alive(*a) == 3 && Alive(*b) == 3 && Alive(*c) == 3; }));
   Told at_a(*a, false), at_b(*b, false), at_c(*c, false);
+  for (const auto view = b->View(); const MemberInfo& member : view->members) {
+    EXPECT_NE(member.claims->capabilities & kCapabilityDirectEvents, 0u) << member.name;
+  }
   // As long as fits: name and payload of 1024 bytes, signed, in one datagram.
   const std::string payload(kUserEventBytesMax - 6, 'x');
   const absl::Status said = b->SendEvent("deploy", payload);

@@ -9,7 +9,8 @@ namespace sotto::testing {
 namespace {
 
 SelfIdentity IdentityOf(const DriverSetup& setup, const FakeProcess& process) {
-  return {"test", process.name, process.boot_id, setup.boot_number, {}, process.addresses};
+  return {"test", process.name,      process.boot_id,   setup.boot_number,
+          {},     process.addresses, setup.capabilities};
 }
 
 }  // namespace

@@ -33,6 +33,7 @@ struct DriverSetup {
   uint32_t boot_number = 5;
   uint64_t seed = 1;
   bool start = true;
+  uint64_t capabilities = 0;
 };
 
 class CoreDriver {
