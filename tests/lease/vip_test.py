@@ -156,10 +156,10 @@ class VipTest(VipCase):
         self.compete(0, "--while-service", "web")
         self.expect_holders(0)
         standby = self.compete(1, "--while-service", "web")
-        self.expect_finding(0, "warning VIP_NO_STANDBY .*web is not registered")
+        self.expect_finding(0, "yellow VIP_NO_STANDBY .*web is not registered")
         self.assertRegex(self.sotto(0, "services", "drain", "--all"),
                          "ready to take over vip(.|\n)*web is not registered")
-        self.expect_finding(1, "warning VIP_NO_HOLDER .*web is draining")
+        self.expect_finding(1, "yellow VIP_NO_HOLDER .*web is draining")
         self.sotto(0, "services", "undrain", "--all")
         self.expect_holders(0)
         self.sotto(1, "services", "add", "web", "80")
@@ -167,7 +167,7 @@ class VipTest(VipCase):
         self.assertNotIn("take over", self.sotto(0, "services", "drain", "web"))
         self.expect_holders(1)
         standby.kill()
-        self.expect_finding(0, "warning VIP_NO_HOLDER .*was killed")
+        self.expect_finding(0, "yellow VIP_NO_HOLDER .*was killed")
 
     def test_a_missing_standby_is_a_warning_only_once_there_has_been_one(self):
         self.compete(0)
@@ -176,10 +176,10 @@ class VipTest(VipCase):
         standby = self.compete(1)
         self.expect(lambda: "VIP_" not in self.findings(0))
         standby.terminate()
-        self.expect_finding(0, "warning VIP_NO_STANDBY")
+        self.expect_finding(0, "yellow VIP_NO_STANDBY")
         self.system.cluster.stop_for_restart(0)
         self.system.cluster.start(0)
-        self.expect_finding(0, "warning VIP_NO_STANDBY")
+        self.expect_finding(0, "yellow VIP_NO_STANDBY")
 
     def test_sottod_hands_the_group_over_before_it_exits(self):
         self.compete(0, "--ttl", "9s")
@@ -323,7 +323,7 @@ class TwoLocksTest(VipCase):
         second = self.hold(1, "old", *LAN_GROUP)
         self.expect_listed(2, "old .* n1 +n2")
         self.hold(2, "new", *LAN_GROUP)
-        self.expect_finding(2, "warning VIP_NO_HOLDER .*another host answers .* the lock old")
+        self.expect_finding(2, "yellow VIP_NO_HOLDER .*another host answers .* the lock old")
         first.kill()  # the link is silent until the lease expires
         self.expect_holders(1, of=LAN_PAIR)
         second.terminate()
@@ -357,7 +357,7 @@ class TwoLocksTest(VipCase):
                  {"lock": "older", "state": "standby", "ttl_s": 60, "addresses": LAN_PAIR})
         self.expect_listed(1, "older")
         self.hold(1, "newer", *LAN_GROUP, "192.168.1.101/24@lan")
-        self.expect_finding(1, "warning VIP_NO_HOLDER .*holding 192.168.1.100, fd78::100, which")
+        self.expect_finding(1, "yellow VIP_NO_HOLDER .*holding 192.168.1.100, fd78::100, which")
         self.expect_listed(2, "newer .* n2")
         self.on(2, "ip", "link", "set", "lan", "arp", "off")
         self.hold(2, "no-arp", "192.168.1.101/24@lan")
