@@ -19,9 +19,10 @@ import subprocess
 import sys
 import time
 import unittest
+import urllib.request
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import Cluster, temporary_directory  # noqa: E402
+from local_cluster import Cluster, free_port, temporary_directory  # noqa: E402
 from source_tree import ROOT  # noqa: E402
 from waiting import LIMIT_S, wait_for  # noqa: E402
 sys.path.append(f"{ROOT}/cmd/python")
@@ -404,6 +405,29 @@ class LockTest(WaitingTest):
         client._open = open_during_restart
         with client.lock("job", wait=LIMIT_S) as lease:
             self.assertGreater(lease.token, first["data"]["token"])
+
+    def test_a_restarted_voter_reports_no_new_holder(self):
+        cluster = self.new_cluster("same-holder")
+        start_nodes(cluster)
+        cluster.run("a", "lock", "voters", "set", *NAMES)
+        address = f"127.0.0.1:{free_port()}"
+
+        def metrics():
+            with urllib.request.urlopen(f"http://{address}/metrics", timeout=LIMIT_S) as response:
+                return response.read().decode()
+
+        def lock_events():
+            return [event["event"] for event in cluster.data("a", "events")
+                    if event["event"].startswith("lock_")]
+        with Client(cluster.socket_path("b"), LIMIT_S).lock("job", ttl=6, wait=LIMIT_S):
+            self.expect(lambda: lock_events() == ["lock_acquired"])
+            cluster.stop_for_restart("a")
+            cluster.host("a").settings["http.bind"] = address
+            cluster.start("a")
+            self.expect(lambda: 'sotto_lock_held{lock="job"} 1' in metrics())
+            self.assertIn('acquisitions_total{lock="job"} 0', metrics())
+        self.expect(lambda: "lock_released" in lock_events())
+        self.assertEqual(lock_events(), ["lock_released"])
 
     def test_a_restored_only_voter_needs_a_reset(self):
         alone = self.new_cluster("alone")

@@ -258,17 +258,21 @@ void LeaseService::OnHolderChange(const lease::HolderChange& change) {
   using Type = lease::HolderChange::Type;
   constexpr const char* kEvents[] = {"lock_acquired", "lock_released", "lock_expired"};
   const lease::GrantInfo& grant = change.grant;
-  options_.log({change.type == Type::kExpired ? LogLevel::kWarn : LogLevel::kInfo,
-                kEvents[static_cast<size_t>(change.type)],
-                {{"lock", grant.name},
-                 {"member", grant.member},
-                 {"fence", std::to_string(grant.token)},
-                 {"held_s", std::to_string(grant.age.seconds())}}});
+  // A restarted voter learns again who holds each lock. Those holders have not changed.
+  const bool is_known = change.type == Type::kAcquired && grant.is_restored;
+  if (!is_known) {
+    options_.log({change.type == Type::kExpired ? LogLevel::kWarn : LogLevel::kInfo,
+                  kEvents[static_cast<size_t>(change.type)],
+                  {{"lock", grant.name},
+                   {"member", grant.member},
+                   {"fence", std::to_string(grant.token)},
+                   {"held_s", std::to_string(grant.age.seconds())}}});
+  }
   const std::lock_guard lock(statistics_mutex_);
   LockStatistics& entry = statistics_[grant.name];
   entry.holder = change.type == Type::kAcquired ? grant.member : "";
   entry.changed_unix_ms = UnixMillis();
-  if (change.type == Type::kAcquired) ++entry.acquisitions;
+  if (change.type == Type::kAcquired && !is_known) ++entry.acquisitions;
   if (change.type == Type::kExpired) ++entry.expiries;
   if (statistics_.size() <= lease::kNamesMax) return;
   statistics_.erase(std::ranges::min_element(statistics_, {}, [](const auto& other) {

@@ -235,9 +235,11 @@ Verdict Voter::OnRenew(const std::string& from, const Message& request, Message*
   Running& running = running_[request.name];
   if (running.preferred.member == from) running.preferred = {};
   reply->priority = RivalPriority(from, request.name);
-  if (!std::exchange(running.has_won, true)) {
+  if (!running.has_won) {
+    // The description comes first, so that it says whether the grant is from before a restart.
     ctx_.changes.push_back(
         {HolderChange::Type::kAcquired, Describe(request.name, state_.grants[request.name])});
+    running.has_won = true;
   }
   return Verdict::kYes;
 }
