@@ -4,11 +4,10 @@
 #   embed_page.sh FILE...        writes to standard output; a file's name is its URL path
 set -eu
 
-# entry PATH TYPE COMMAND...: the command prints the text, which becomes a raw string literal.
+# entry PATH TYPE FILE: the file's text becomes a raw string literal.
 entry() {
   printf '{"%s", "%s", R"embedded(' "$1" "$2"
-  shift 2
-  "$@"
+  cat "$3"
   printf ')embedded"sv},\n'
 }
 
@@ -21,18 +20,13 @@ const PageFile* FindPageFile(std::string_view path) {
   using namespace std::string_view_literals;
   static constexpr PageFile kFiles[] = {
 END
-html='text/html; charset=utf-8'
-wrong='<p class="wrong" role="alert">Incorrect user name or password.</p>'
 for file; do
   path=/${file##*/}
   case $path in
-    /login.html)
-      entry /login "$html" sed 's|<!-- MESSAGE -->||' "$file"
-      entry /wrong.html "$html" sed "s|<!-- MESSAGE -->|$wrong|" "$file" ;;
-    *.html) entry "$path" "$html" cat "$file" ;;
-    *.css) entry "$path" 'text/css; charset=utf-8' cat "$file" ;;
-    *.js) entry "$path" 'text/javascript; charset=utf-8' cat "$file" ;;
-    *.svg) entry "$path" image/svg+xml cat "$file" ;;
+    *.html) entry "$path" 'text/html; charset=utf-8' "$file" ;;
+    *.css) entry "$path" 'text/css; charset=utf-8' "$file" ;;
+    *.js) entry "$path" 'text/javascript; charset=utf-8' "$file" ;;
+    *.svg) entry "$path" image/svg+xml "$file" ;;
     *) echo "embed_page.sh knows no content type for $file; add one" >&2 && exit 1 ;;
   esac
 done

@@ -66,19 +66,30 @@ HttpResponse GoTo(const std::string& path) {
   return reply;
 }
 
+std::string EscapeHtml(const std::string& text) {
+  return absl::StrReplaceAll(text, {{"&", "&amp;"}, {"<", "&lt;"}, {"\"", "&quot;"}});
+}
+
 HttpResponse DenialPage(const AccessDenial& denial) {
-  const auto escape = [](const std::string& text) {
-    return absl::StrReplaceAll(text, {{"&", "&amp;"}, {"<", "&lt;"}});
-  };
   HttpResponse reply = Page(*FindPageFile("/denied.html"), 403);
-  reply.body = absl::StrReplaceAll(reply.body, {{"<!-- REASON -->", escape(denial.reason)},
-                                                {"<!-- ADVICE -->", escape(denial.advice)},
-                                                {"<!-- COMMAND -->", escape(denial.command)}});
+  reply.body = absl::StrReplaceAll(reply.body, {{"<!-- REASON -->", EscapeHtml(denial.reason)},
+                                                {"<!-- ADVICE -->", EscapeHtml(denial.advice)},
+                                                {"<!-- COMMAND -->", EscapeHtml(denial.command)}});
   return reply;
 }
 
-HttpResponse TooManyLogins() {
-  HttpResponse reply = Say(429, "Too many login attempts. Retry in 10 seconds.");
+HttpResponse LoginForm(int http_status, const std::string& message, const std::string& user) {
+  HttpResponse reply = Page(*FindPageFile("/login.html"), http_status);
+  reply.body = absl::StrReplaceAll(
+      reply.body, {{"<!-- MESSAGE -->", EscapeHtml(message)}, {"<!-- USER -->", EscapeHtml(user)}});
+  return reply;
+}
+
+// Tells a browser without a session to run `sotto dashboard`.
+HttpResponse NewLinkPage(int http_status) { return Page(*FindPageFile("/link.html"), http_status); }
+
+HttpResponse TooManyLogins(const std::string& user) {
+  HttpResponse reply = LoginForm(429, "Too many login attempts. Retry in 10 seconds.", user);
   reply.headers.emplace_back("Retry-After", "10");
   return reply;
 }
@@ -209,11 +220,12 @@ void WebHandler::Handle(HttpRequest request, Call call) {
     const size_t mark = request.target.find("?once=");
     return OpenOnce(mark == std::string::npos ? "" : request.target.substr(mark + 6), call);
   }
-  const bool is_public =
-      (path == "/login" && HasLogin()) || path == "/style.css" || path == "/logo.svg";
+  if (path == "/login" && HasLogin()) return call->Answer(LoginPage());
+  const bool is_public = path == "/login.js" || path == "/style.css" || path == "/logo.svg";
   const Peer peer = PeerOf(call);
   const std::optional<std::string> user = UserOf(request, peer);
   if (!user && !is_public) return call->Answer(Unauthorized(path, peer));
+  if (path == "/login") return call->Answer(GoTo("./"));
   if (path.starts_with("/api/")) return ServeApi(request, *user, call);
   const PageFile* const file = FindPageFile(path == "/" ? "/index.html" : path);
   return call->Answer(file == nullptr ? Say(404, "Page not found.") : Page(*file));
@@ -232,17 +244,18 @@ void WebHandler::ServeApi(const HttpRequest& request, const std::string& user, c
   if (path == "/api/history") return call->Answer(JsonReply(feed_->charts().Json(member)));
   if (path == "/api/timeline") return call->Answer(JsonReply(feed_->events().TimelineJson(member)));
   if (path == "/api/session") {
-    boost::json::object session{{"user", nullptr}};
+    boost::json::object session{{"user", nullptr}, {"is_dashboard", has_link_}};
     if (settings_.has_accounts()) session["user"] = user;
     return call->Answer(JsonReply(boost::json::serialize(session)));
   }
   if (path != "/api/events") return call->Answer(Say(404, "Page not found."));
   const std::optional<EventFilter> filter = EventFilterOf(query);
-  call->Answer(filter
-                   ? JsonReply(feed_->events().PageJson(*filter))
-                   : Say(400,
-                         "Invalid filter. before and limit are numbers, severity is info, "
-                         "warning or critical, and type is membership, node, security or user."));
+  call->Answer(
+      filter
+          ? JsonReply(feed_->events().PageJson(*filter))
+          : Say(400,
+                "Invalid filter. before and limit are numbers, severity is info, "
+                "warning or critical, and type is membership, node, service, security or user."));
 }
 
 void WebHandler::ServeStream(const HttpRequest& request, const std::string& query,
@@ -263,7 +276,7 @@ void WebHandler::ServeMember(const std::string& name, const Call& call) {
     return call->Answer(Say(400, "The parameter member must be the name of a member."));
   }
   if (!member_calls_.contains(name) && member_calls_.size() >= kMemberLookupsMax) {
-    return call->Answer(Say(503, "Too many requests are waiting for sottod. Retry in a moment."));
+    return call->Answer(Say(503, "Too many requests are waiting for the node. Retry in a moment."));
   }
   member_calls_[name].push_back(call);
   if (member_calls_[name].size() > 1) return;
@@ -299,9 +312,17 @@ WebHandler::Peer WebHandler::PeerOf(const Call& call) const {
   return PeerUser(call->socket());
 }
 
+HttpResponse WebHandler::LoginPage() const {
+  if (has_link_) return NewLinkPage(200);
+  if (!settings_.users.empty()) return LoginForm(200, "", "");
+  return LoginForm(200, "No user can log in yet. Run sotto mkpasswd, and add its line to web.toml.",
+                   "");
+}
+
 HttpResponse WebHandler::Unauthorized(const std::string& path, const Peer& peer) const {
   if (HasLogin()) {
     if (path == "/") return GoTo("login");
+    if (has_link_) return Say(401, "Authentication required. Run `sotto dashboard` for a link.");
     return Say(401, "Authentication required. Log in, or send a bearer token.");
   }
   const std::optional<AccessDenial> denial = readers_->Check(peer);
@@ -362,11 +383,7 @@ void WebHandler::OpenOnce(std::string_view word, const Call& call) {
     return !token.empty() && CheckToken(word, HashToken(token));
   };
   const bool is_for_browser = matches(links_.for_browser);
-  if (!is_for_browser && !matches(links_.printed)) {
-    return call->Answer(Say(
-        403,
-        "This link is invalid or has already been used. Run `sotto dashboard` to get a new one."));
-  }
+  if (!is_for_browser && !matches(links_.printed)) return call->Answer(NewLinkPage(403));
   const Peer peer = PeerOf(call);
   const bool is_browser_user = peer.ok() && *peer == links_.browser_user;
   if (is_for_browser && !is_browser_user && readers_->Check(peer).has_value()) {
@@ -380,18 +397,20 @@ void WebHandler::OpenOnce(std::string_view word, const Call& call) {
 }
 
 void WebHandler::LogIn(const HttpRequest& request, const Call& call) {
+  if (has_link_) return call->Answer(NewLinkPage(401));
   std::string client = AddressOf(request, call);
+  std::string user = FormValue(request.body, "user");
   if (logins_.size() >= kLoginsMax || !limit_.MayTry(client, SteadyNow())) {
-    return call->Answer(TooManyLogins());
+    return call->Answer(TooManyLogins(user));
   }
-  logins_.push_back({FormValue(request.body, "user"), FormValue(request.body, "password"),
-                     std::move(client), call});
+  logins_.push_back(
+      {std::move(user), FormValue(request.body, "password"), std::move(client), call});
   if (logins_.size() == 1) CheckNextLogin();
 }
 
 void WebHandler::CheckNextLogin() {
   while (!logins_.empty() && !limit_.MayTry(logins_.front().client, SteadyNow())) {
-    logins_.front().call->Answer(TooManyLogins());
+    logins_.front().call->Answer(TooManyLogins(logins_.front().user));
     logins_.pop_front();
   }
   if (logins_.empty()) return;
@@ -409,7 +428,7 @@ void WebHandler::CheckNextLogin() {
         Welcome(login.user, login.call);
       } else {
         limit_.CountFailure(login.client, SteadyNow());
-        login.call->Answer(Page(*FindPageFile("/wrong.html"), 401));
+        login.call->Answer(LoginForm(401, "Incorrect user name or password.", login.user));
       }
       CheckNextLogin();
     });

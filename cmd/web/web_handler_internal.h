@@ -61,6 +61,7 @@ class WebHandler final : public HttpHandler {
   Peer PeerOf(const Call& call) const;
   // Authenticates the request by cookie, token or local user. Returns nullopt if that fails.
   std::optional<std::string> UserOf(const HttpRequest& request, const Peer& peer) const;
+  HttpResponse LoginPage() const;
   HttpResponse Unauthorized(const std::string& path, const Peer& peer) const;
   // The value that this user's sessions are bound to, or nullopt for an unknown user.
   std::optional<std::string> ProofOf(std::string_view user) const;

@@ -225,7 +225,7 @@ class Incidents(unittest.TestCase):
             pathlib.Path(output, f"{incident.name} {name}.txt").write_text(
                 status.stdout + doctor.stdout)
         self.assertRegex(status.stdout, rf"\n  sottod .*\n\w+ {incident.code}.*\n  do  ")
-        self.assertRegex(doctor.stdout, rf"\n(WARN|FAIL) +sottod +{incident.code}.*\n  do  ")
+        self.assertRegex(doctor.stdout, rf"\n(WARN\w*|FAIL) +sottod +{incident.code}.*\n  do  ")
         metrics = site.shell(name, "curl", "--silent", "--noproxy", "*",
                              f"http://{site.host(name).address}:7951/metrics")
         self.assertRegex(metrics, rf'sotto_cluster_finding{{code="{incident.code}\w*",'

@@ -117,6 +117,9 @@ class PageTest(unittest.TestCase):
         self.log_in(self.cluster.url, "wrong")
         wait_for("the page says that it was wrong",
                  lambda: "Incorrect user name or password" in self.driver.page_source)
+        self.assertEqual(self.driver.find_element(By.NAME, "user").get_property("value"), "alice")
+        wait_for("the password has the focus",
+                 lambda: self.page.run("return document.activeElement.name") == "password")
 
     def test_2_the_page_shows_the_cluster(self):
         self.log_in(self.cluster.url)
@@ -259,6 +262,17 @@ class PageTest(unittest.TestCase):
                   if line["level"] == "SEVERE" and "401" not in line["message"]]
         self.assertEqual(errors, [])
 
+    def follow_link_from_another_site(self, url):
+        self.driver.get(f"data:text/html,<a href='{urllib.parse.quote(url)}'>wiki</a>")
+        self.driver.find_element(By.LINK_TEXT, "wiki").click()
+
+    def test_7_a_link_from_another_site_keeps_the_login(self):
+        self.assertEqual([cookie["sameSite"] for cookie in self.driver.get_cookies()], ["Strict"])
+        self.follow_link_from_another_site(self.cluster.url + "/#/members/gw-2")
+        self.page.expect("h1", "gw-2")
+        self.follow_link_from_another_site(self.cluster.url + "/api/state")
+        self.page.expect("body", "Authentication required")
+
     def test_7_programs_read_with_a_token(self):
         request = urllib.request.Request(self.cluster.url + "/api/state",
                                          headers={"Authorization": f"Bearer {self.cluster.token}"})
@@ -305,6 +319,21 @@ class PageTest(unittest.TestCase):
             wait_for("the login form is shown", lambda: "/login" in self.driver.current_url, 60)
             self.assertTrue(noticed.is_set())
             self.assertEqual(self.driver.get_cookies(), [])
+
+    def test_8_the_dashboard_gives_advice_about_itself(self):
+        self.cluster.spawn("dashboard", self.cluster.cli("gw-1", "dashboard", "--no-open"))
+        link = wait_for("the link", lambda: re.search(
+            r"(http://\S+/)open\S+\n", self.cluster.log("dashboard")))
+        self.driver.get(link[1])
+        self.page.expect("main", "needs a new link", "sotto dashboard")
+        self.assertEqual(self.page.texts("form"), [])
+        for _ in range(2):  # the second time, the link is used up, but the session exists
+            self.follow_link_from_another_site(link[0].strip())
+            self.page.expect("#node", "gw-1")
+        self.cluster.stop("dashboard", signal.SIGINT)
+        self.page.expect("#banner", "No connection to sotto dashboard")
+        self.assertEqual(self.page.texts("#banner .command"), ["sotto dashboard"])
+        self.driver.execute_cdp_cmd("Network.clearBrowserCookies", {})
 
     def test_8_behind_nginx(self):
         with open(f"{ROOT}/docs/web-ui.md", encoding="utf-8") as file:
@@ -414,6 +443,8 @@ class ServerTest(unittest.TestCase):
         with contextlib.closing(web):
             web.request(method, path, body, headers or {})
             with web.getresponse() as answer:
+                is_page = answer.headers.get_content_type() == "text/html"
+                answer.page = answer.read().decode() if is_page else ""
                 return answer
 
     def log_in(self):
@@ -508,6 +539,25 @@ class ServerTest(unittest.TestCase):
         checked = statuses(self.WRONG).count(401)
         self.assertIn(checked, range(5, 6 + int((time.monotonic() - begin) / 10)))
         self.assertEqual(self.ask("POST", "/login", self.RIGHT).status, 303, "another address")
+
+    def test_a_refused_login_keeps_the_form_and_the_name(self):
+        self.configure()
+        self.start()
+        form = urllib.parse.urlencode({"user": 'a"<b>&', "password": "no"})
+        field = 'value="a&quot;&lt;b>&amp;"'
+        self.assertIn(field, self.ask("POST", "/login", form).page)
+
+        def limited():
+            answer = self.ask("POST", "/login", form)
+            return answer.status == 429 and [answer.page]
+        [page] = wait_for("the limit applies", limited)
+        self.assertIn("Too many login attempts", page)
+        self.assertIn(field, page)
+
+    def test_the_form_says_if_no_user_exists(self):
+        self.configure(users=self.USERS[self.USERS.index("[tokens]"):])
+        self.start()
+        self.assertIn("sotto mkpasswd", self.ask("GET", "/login").page)
 
     def test_a_logout_survives_a_restart(self):
         self.configure()

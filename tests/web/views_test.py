@@ -17,7 +17,7 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
-from fake_node import DAY_S, NEW_KEY, instance, utc
+from fake_node import DAY_S, KEY, NEW_KEY, instance, utc
 from page_support import HOSTILE, FakeSite, large_site, listens, shared_browser
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
@@ -27,6 +27,7 @@ from local_cluster import Processes, free_port, temporary_directory  # noqa: E40
 from waiting import wait_for  # noqa: E402
 
 NAMES = ["gw-1", "gw-2", "web-1", "web-2", "web-10"]
+LONG_NAME = "ip-10-0-143-27.eu-central-1.compute.internal"
 VIEWS = ["", "members", "members/web-2", "services", "services/web", "keys", "network", "events",
          "locks"]
 
@@ -124,6 +125,16 @@ def hostile(node):
     node.add_user_event(name, html("event"), html("payload"))
 
 
+def long_texts(node):
+    """For a cluster whose second member is LONG_NAME."""
+    data = node.responses
+    data["/v1/members"][1]["tags"] = {"image": "registry.example/" + "a" * 90, "owner": "b" * 90}
+    data["/v1/services"][1]["service"] = "gw"
+    data["/v1/leases"] = leases("ok", "vip", LONG_NAME, True, "voting")
+    node.add_user_event("gw-1", "deploy", "first line\nsecond line")
+    node.add_event("suspected", LONG_NAME, by=["gw-1"])
+
+
 class SiteTest(unittest.TestCase):
     """Serves each site of make_sites() under /ui/NAME/."""
 
@@ -175,6 +186,7 @@ class ViewsTest(SiteTest):
         for prepare in (troubled, minority, earlier_release, without_services, hostile):
             names = ["gw-1", "name" + HOSTILE] if prepare is hostile else NAMES
             yield prepare.__name__, FakeSite(folder / prepare.__name__, names, prepare)
+        yield "long", FakeSite(folder / "long", ["gw-1", LONG_NAME], long_texts)
 
     def test_the_overview_separates_the_cluster_from_this_node(self):
         page = self.open("troubled")
@@ -241,17 +253,17 @@ class ViewsTest(SiteTest):
 
     def test_an_unsupported_release_is_not_called_healthy(self):
         page = self.open("earlier_release", "services")
-        page.expect("#services", "Not supported by this daemon", "version 0.1.0")
+        page.expect("#services", "Not supported by this node", "version 0.1.0")
         page.go("members/gw-2")
-        page.expect("#state", "Not supported by this daemon")
+        page.expect("#state", "Not supported by this node")
         page.expect("#suspicions", "No recent suspicions")
         self.assertNotIn("Locks", page.text("nav"))
         page.go("locks")
-        page.expect("#locks", "Not supported by this daemon")
+        page.expect("#locks", "Not supported by this node")
         page.go("keys")
         page.expect("#evictions", "No evictions")
         page.go("")
-        page.expect("#cluster", "Unknown", "This sottod is too old")
+        page.expect("#cluster", "Unknown", "This node is too old")
 
     def test_an_unknown_route_is_requested_once_for_each_run_of_the_daemon(self):
         node = self.sites["without_services"].node
@@ -336,6 +348,44 @@ class ViewsTest(SiteTest):
             self.wait_until_loaded()
             self.assertLessEqual(page.run("return document.documentElement.scrollWidth"), 390, view)
 
+    def cut_off(self, selector):
+        """The matches that are clipped, or that end outside their card."""
+        return self.browser.run("""
+            return [...document.querySelectorAll(arguments[0])].filter((one) =>
+              one.scrollWidth > one.clientWidth + 1 || one.getBoundingClientRect().right >
+                one.closest(".card").getBoundingClientRect().right).map((one) => one.innerText)""",
+                                selector)
+
+    def test_a_long_name_hides_no_state_on_a_phone(self):
+        self.addCleanup(self.browser.set_width, 1280)
+        self.browser.set_width(390)
+        for view, card, parts in (
+                ("members", "#members", ".badge"), ("keys", "#keys", ".badge"),
+                ("services/gw", "#instances", ".badge"), ("locks", "#locks", ".badge"),
+                ("network", "#timeline", ".lane a"), ("", "#recent", ".text > div")):
+            with self.subTest(view):
+                self.open("long", view).expect(card, LONG_NAME)
+                self.assertTrue(self.browser.texts(f"{card} {parts}"))
+                self.assertEqual(self.cut_off(f"{card} {parts}"), [])
+
+    def test_long_tags_hide_nothing(self):
+        page = self.open("long", "members")
+        page.expect("#members", "owner=", "issuer, voter")
+        self.assertEqual(self.cut_off("#members th"), [])
+        page.go(f"members/{LONG_NAME}")
+        page.expect("#details", "owner=")
+        self.assertEqual(self.cut_off("#details .chip"), [])
+
+    def test_a_payload_keeps_its_lines(self):
+        page = self.open("long", "events?q=second")
+        page.expect("#events", "1–1 of 1")
+        self.assertEqual(page.run("return document.querySelector('#events p').innerText"),
+                         "first line\nsecond line")
+
+    def test_the_search_finds_the_words_on_the_screen(self):
+        page = self.open("troubled", "events?q=Dead+web-2")
+        page.expect("#events", "web-2 was declared dead", "1–1 of 1")
+
     def test_the_keyboard_and_the_theme_switch(self):
         page = self.open("troubled", "members?q=web-10")
         self.expect_names(["web-10"])
@@ -355,9 +405,9 @@ class ViewsTest(SiteTest):
     def test_the_keyboard_scrolls_a_table(self):
         self.addCleanup(self.browser.set_width, 1280)
         self.browser.set_width(320)
-        page = self.open("hostile", "members")
-        page.expect("#members", "gw-1")
-        region = page.driver.find_element(By.CSS_SELECTOR, "#members .scroll")
+        page = self.open("long", "services/gw")
+        page.expect("#instances", "gw-1")
+        region = page.driver.find_element(By.CSS_SELECTOR, "#instances .scroll")
         self.assertEqual(region.get_dom_attribute("tabindex"), "0")
         region.send_keys(Keys.ARROW_RIGHT)
         wait_for("the table scrolls", lambda: region.get_property("scrollLeft"))
@@ -368,6 +418,8 @@ class ViewsTest(SiteTest):
             with self.assertRaises(urllib.error.HTTPError) as refused:
                 self.fetch("troubled", "api/" + path)
             self.assertEqual(refused.exception.code, http.client.BAD_REQUEST, path)
+            if path == "events?type=x":
+                self.assertIn(b"service", refused.exception.read())
             refused.exception.close()
 
 
@@ -484,7 +536,7 @@ class LiveUpdatesTest(unittest.TestCase):
     def test_lock_holders_are_not_shown_while_a_request_fails(self):
         node, page = self.start(with_a_lock), self.open("locks")
         for path, selector, text in (("leases", "#locks", "Cannot read locks"),
-                                     ("status", "#banner", "No updates from sottod")):
+                                     ("status", "#banner", "No updates from the node")):
             node.errors.clear()
             page.expect("#locks tr", "vip gw-2 held")
             node.errors[f"/v1/{path}"] = (500, "INTERNAL", "it failed")
@@ -556,7 +608,7 @@ class LiveUpdatesTest(unittest.TestCase):
     def test_an_outage_is_reported_once(self):
         node, page = self.start(), self.open()
         for path, selector, text in (("leases", "#attention", "Cannot read the locks"),
-                                     ("status", "#banner", "No updates from sottod")):
+                                     ("status", "#banner", "No updates from the node")):
             node.errors[f"/v1/{path}"] = (500, "INTERNAL", "it failed")
             node.add_event("announced", "gw-1")
             page.expect(selector, text)
@@ -583,6 +635,58 @@ class LiveUpdatesTest(unittest.TestCase):
         page.expect(".tile", "Used by all live members")
         page.expect("#keys", "Installed 5 of 5", "Active 5 of 5")
         self.assertNotIn("not reported", page.text("#keys"))
+        page.go("members/gw-2")
+        page.expect("#certificate", f"Active key {KEY}")
+
+    def test_the_filters_add_up_after_an_eviction(self):
+        self.start(lambda node: node.responses["/v1/members"][1].update(state="forgotten"))
+        self.open("members").expect(".choice", "All 5 Alive 4", "Left 0 Forgotten 1")
+
+    def test_a_list_without_matches_can_be_paused(self):
+        node = self.start(lambda node: node.add_event("joined", "web-1"))
+        page = self.open("events?q=left")
+        page.expect("#events", "No event matches")
+        wait_for("the page knows the last event", lambda: page.run(
+            "return import('./store.js').then((store) => store.nodes[0].last_event)"))
+        page.go("events?q=left&type=membership")  # redraws at once
+        page.click("#pause")
+        node.add_event("left", "web-1")
+        page.expect(".toolbar", "Paused, 1 newer")
+
+    def test_the_pager_shows_the_top_and_keeps_the_focus(self):
+        def prepare(node):
+            for _ in range(100):
+                node.add_event("joined", "web-1")
+        self.start(prepare)
+        page = self.open("events")
+        page.expect(".pager", "1–50 of 100")
+        page.driver.find_element(By.LINK_TEXT, "Older").send_keys(Keys.ENTER)
+        page.expect(".pager", "51–100 of 100")
+        self.assertEqual(page.texts(":focus"), ["Older"])
+        top = page.run("return document.querySelector('#events li').getBoundingClientRect().top")
+        self.assertGreaterEqual(top, 0)
+
+    def test_the_observers_lane_keeps_its_past_after_a_restart(self):
+        def prepare(node):
+            node.add_event("joined", "web-2", 1200)
+            node.responses["/v1/members"][0]["since_s"] = node.responses["/v1/status"]["up_s"] = 1
+        self.start(prepare)
+        page = self.open("network")
+        page.expect(".lane", "gw-1")
+        width = "return document.querySelector('.lane').querySelector('.alive')?.getBBox().width"
+        wait_for("the bar fills the lane", lambda: (page.run(width) or 0) > 990)
+
+    def test_a_stream_does_not_repeat_unchanged_services_and_keys(self):
+        node = self.start()
+        with urllib.request.urlopen(self.site.url + "api/stream?parts=services,keys",
+                                    timeout=20) as stream:
+            parts = (json.loads(line[6:]) for line in stream if line.startswith(b"data: "))
+            self.assertEqual({next(parts)["part"], next(parts)["part"]}, {"services", "keys"})
+            node.add_event("announced", "gw-1")
+            wait_for("both are polled again", lambda: node.requests["/v1/keys/status"] > 1 and
+                     node.requests["/v1/services"] > 2)
+            node.responses["/v1/services"] = []
+            self.assertEqual(next(parts)["value"]["data"], [])
 
     def test_the_page_adds_no_verdict_to_the_daemons_findings(self):
         def prepare(node):
@@ -681,8 +785,8 @@ class ViewsAtScaleTest(SiteTest):
         page.expect(".pager", "1–50 of 10,000")
         page.click(".pager a", "Older")
         page.expect("#events", "51–100 of 10,000", "number 1950.")
-        page.go("events?q=NUMBER+7.")
-        page.expect("#events", "1–1 of 1", "number 7.")
+        page.go("events?q=1997.+NUMBER")
+        page.expect("#events", "1–1 of 1", "number 1997.")
         page.go("members?page=20")
         page.expect("#members", "951–1,000 of 1,000", "web-1000")
         sizes = page.run("return performance.getEntriesByType('resource')"

@@ -26,7 +26,7 @@ struct EventFilter {
   std::string severity;  // "warning" includes "critical"
   std::string type;      // "membership", "node", "service", "security" or "user"
   std::string member;
-  std::string text;     // a substring, in any case
+  std::string text;     // words that must all occur, in any order and letter case
   uint64_t before = 0;  // only events with a lower id
   size_t limit = 50;
 };
@@ -54,6 +54,7 @@ class EventHistory {
     uint64_t id = 0;
     std::string_view severity, type;  // constants
     std::string member;
+    std::string summary_json;  // [text, detail] of EventSummary
     std::string search_text;
     SharedText json;
   };

@@ -131,7 +131,11 @@ void NodeFeed::Fetch(Node* node, const Source& source) {
   if (answer.ok()) {
     const json::value& data = api::DataOf(*answer);
     if (source.part == "status") StoreStatus(node, api::FromJson<api::Status>(data));
-    StorePart(node, source.part, json::serialize(*answer));
+    if (source.part == "services" || source.part == "keys") {
+      StoreLargePart(node, source.part, *answer);
+    } else {
+      StorePart(node, source.part, json::serialize(*answer));
+    }
     if (source.part == "members" && node->number == 0) {
       // Only this thread writes the status.
       charts_.Add(UnixMillis(), node->status, api::FromJson<std::vector<api::Member>>(data));
@@ -180,6 +184,21 @@ void NodeFeed::StorePart(Node* node, const std::string& part, std::string json) 
     stored = {node->number, part, ++version_, std::make_shared<const std::string>(std::move(json))};
   }
   on_update_();
+}
+
+void NodeFeed::StoreLargePart(Node* node, const std::string& part, json::value response) {
+  std::string text = json::serialize(response);
+  if (response.is_object()) response.get_object().erase("as_of");
+  std::string undated = json::serialize(response);
+  {
+    const std::lock_guard lock(mutex_);
+    if (node->undated[part] == undated) {
+      node->parts[part].json = std::make_shared<const std::string>(std::move(text));
+      return;
+    }
+    node->undated[part] = std::move(undated);
+  }
+  StorePart(node, part, std::move(text));
 }
 
 // ---- events -------------------------------------------------------------------------------------

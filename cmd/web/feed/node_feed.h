@@ -7,6 +7,7 @@
 #ifndef SOTTO_CMD_WEB_FEED_NODE_FEED_H_
 #define SOTTO_CMD_WEB_FEED_NODE_FEED_H_
 
+#include <boost/json/value.hpp>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -69,6 +70,7 @@ class NodeFeed {
     std::string socket;
     std::map<std::string, Part> parts;
     std::map<std::string, absl::Status> errors;  // by part
+    std::map<std::string, std::string> undated;  // by part: the last response without its time
     // The parts that this run of the daemon lacks. It logs each refusal, so it is asked once.
     std::set<std::string> unsupported;
     api::Status status;
@@ -84,6 +86,8 @@ class NodeFeed {
   void StoreStatus(Node* node, api::Status status);
   void StoreResult(Node* node, const std::string& part, const absl::Status& result);
   void StorePart(Node* node, const std::string& part, std::string json);
+  // Keeps the part's version if only the response's time has changed, so that no stream repeats it.
+  void StoreLargePart(Node* node, const std::string& part, boost::json::value response);
   void Listen(Node* node);
   // Reads the node's history unless its stream can continue at `cursor`. Returns false if the node
   // did not answer.

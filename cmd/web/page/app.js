@@ -5,7 +5,7 @@ import {inState, services} from "./levels.js";
 import {h, render} from "./dom.js";
 import {count, dateTime, sentence} from "./format.js";
 import {href, route} from "./router.js";
-import {nodes, onLogOut, outage, part, reachSummary, resource, start} from "./store.js";
+import {nodes, onLogOut, outage, part, reachSummary, session, start} from "./store.js";
 import {eventsView} from "./view-events.js";
 import {keysView} from "./view-keys.js";
 import {hasLocks, locksView} from "./view-locks.js";
@@ -56,7 +56,7 @@ function navigationLink(view, current) {
 
 function drawSidebar(current, verdict) {
   const status = part("status");
-  const user = resource("session", "api/session").data?.user;
+  const user = session()?.user;
   render(sidebar,
     h("a.brand", {href: href("")}, h("img", {src: "logo.svg", alt: "", width: 30, height: 30}),
       h("span", {}, h("small", {}, "sotto"), h("strong", {}, status?.cluster ?? "…"))),

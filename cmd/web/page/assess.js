@@ -86,7 +86,7 @@ export function clusterVerdict() {
   }
   if (!status || !part("members")) return {level: "unknown", title: "Connecting…", detail: ""};
   if (!status.findings) {
-    return {level: "unknown", title: "Unknown", detail: "This sottod is too old. Upgrade it."};
+    return {level: "unknown", title: "Unknown", detail: "This node is too old. Upgrade sotto."};
   }
   const verdict = membershipVerdict(status);
   const [worst] = [...listedProblems(), ...pathProblems(), ...readProblems()]

@@ -111,7 +111,11 @@ export function lineChart(label, data, series, {unit = "", isStepped = false} = 
 }
 
 // The periods of a member as [from, to, state]. `changes` holds its [time, event] pairs.
-function periodsOf(member, changes, end) {
+// The observing node has no event for its own restart. It has been a member since `observedSince`.
+function periodsOf(member, changes, observedSince, end) {
+  if (member.self && !changes.length && member.state === "alive") {
+    return [[Math.min(observedSince, member.since), end, "alive"]];
+  }
   const periods = [];
   let from = changes.length ? 0 : member.since;
   let state = changes.length ? TRANSITIONS[changes[0][1]][0] : null;
@@ -148,7 +152,8 @@ function bars(periods, {begin, x}) {
 // One lane for each member. The members whose failure is the most recent come first.
 export function timeline(members, changes) {
   const byName = new Map(members.map((member) => [member.name, {member, own: [], failedAt: 0}]));
-  const first = changes.length ? Date.parse(changes[0][0]) : now();
+  const first =
+    Math.min(changes.length ? Date.parse(changes[0][0]) : now(), history()?.t[0] ?? now());
   const span = timeWindow(Math.min(first, now() - (part("status")?.up_s ?? 0) * 1000));
   for (const [text, name, event] of changes) {
     const lane = byName.get(name);
@@ -173,7 +178,7 @@ export function timeline(members, changes) {
         return h("div.lane", {key: member.name}, memberLink(member.name),
           drawing({"aria-label": `${member.name}: ${text}`},
             h("path.grid", {d: verticalLines(span)}),
-            bars([...periodsOf(member, own, span.end), ...gaps], span)),
+            bars([...periodsOf(member, own, first, span.end), ...gaps], span)),
           muted(text));
       }),
       h("div.lane", {}, h("span"), timeAxis(span))),

@@ -29,6 +29,7 @@ export function duration(seconds) {
 
 export function roundTrip(seconds) {
   if (seconds === null || seconds === undefined) return NONE;
+  if (seconds < 0.0001) return "<0.1 ms";
   return `${(seconds * 1000).toFixed(seconds < 0.1 ? 1 : 0)} ms`;
 }
 

@@ -13,6 +13,10 @@ const REFETCH_MS = 1000;
 const HIDDEN_POLL_MS = 30000;
 const REACH_AGE_MAX_S = 60;
 const LEASES_AGE_MAX_S = 10;
+const SERVICE_LOST = {title: "No connection to sotto-web", command: "systemctl status sotto-web"};
+const DASHBOARD_LOST = {title: "No connection to sotto dashboard", command: "sotto dashboard",
+  detail: "The command has stopped, or its port is no longer forwarded. " +
+    "If it has stopped, run it again and open the new link."};
 
 // For each monitored node, its parts by name. The views show the first node.
 export const nodes = [{}];
@@ -29,6 +33,7 @@ export const part = (name) => nodes[0][name]?.data;
 export const partError = (name) => nodes[0].errors?.[name];
 export const members = () => part("members") ?? [];
 export const isLiving = (member) => member.state === "alive" || member.state === "suspect";
+export const session = () => resource("session", "api/session").data;
 export const lastEvent = () => `${openedAt}:${nodes[0].last_event}`;
 
 // The daemon's clock, which can differ from the browser's.
@@ -64,9 +69,9 @@ export function currentVips() {
 
 // Why a node's data is out of date, or null if it is current.
 export function outage(node = nodes[0]) {
-  if (isLost) return {title: "No connection to sotto-web", command: "systemctl status sotto-web"};
+  if (isLost) return session()?.is_dashboard ? DASHBOARD_LOST : SERVICE_LOST;
   const command = "sotto status";
-  const title = "No updates from sottod";
+  const title = "No updates from the node";
   if (node.trouble) return {title, detail: node.trouble.message, command};
   const silentMs = Date.now() - Math.max(node.heardAt ?? 0, openedAt);
   return stream && silentMs > STATUS_SILENT_MS ? {title, command} : null;

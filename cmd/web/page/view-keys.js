@@ -21,7 +21,7 @@ const uses = (member, key) =>
 const isUnreported = (member) => member.living && member.held === null && !member.held_id;
 
 // A member that answers this node's probes can decrypt them, so it has the active key.
-function withImpliedKeys(keys) {
+export function withImpliedKeys(keys) {
   if (keys.next || !keys.active) return keys;
   const {id} = keys.active;
   return {...keys, members: keys.members.map((member) => (isUnreported(member) &&

@@ -59,7 +59,7 @@ function voterTable({voters: rows, age_s: age}) {
 
 function databaseCard({problem}) {
   return card({id: "lock-database", title: "Granted by the database"}, problem ?
-    empty("Locks are unavailable", sentence(problem), "sotto lock voters") :
+    empty("Locks are unavailable", sentence(problem), "sotto status") :
     empty("The database grants the locks", "This cluster needs no voters."));
 }
 

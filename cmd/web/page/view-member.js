@@ -6,6 +6,7 @@ import {NONE, dateTime, duration, readableName, roundTrip, sentence, shellWord} 
 import {href} from "./router.js";
 import {every, isLiving, lastEvent, members, now, part, partError, resource} from "./store.js";
 import {eventList, fetchEvents} from "./view-events.js";
+import {withImpliedKeys} from "./view-keys.js";
 import {expiryDate, liveRoundTrip} from "./view-members.js";
 import {instanceTable, missingServices} from "./view-services.js";
 import {badge, card, chips, columns, empty, facts, levelIcon, memberLink, missing, mono, moreLink,
@@ -33,7 +34,8 @@ function detailsCard(member) {
 
 function securityCard(member) {
   const certificate = part("certificates")?.find((one) => one.member === member.name);
-  const holder = part("keys")?.members.find((one) => one.name === member.name);
+  const keys = part("keys");
+  const holder = keys && withImpliedKeys(keys).members.find((one) => one.name === member.name);
   return card({id: "certificate", title: "Certificate and key"}, facts([
     ["Expires", expiryDate(member.name, member.certificate_not_after)],
     certificate && ["Issued by", readableName(certificate.issuer)],

@@ -43,7 +43,7 @@ const COLUMNS = [
   {title: "Since", class: "number", sort: (member) => -member.since,
     cell: (member) => duration((now() - member.since) / 1000)},
   {title: "Checks", class: "wider", cell: failingServices},
-  {title: "Roles", class: "wider", cell: roles},
+  {title: "Roles", class: "wider words", cell: roles},
   {title: "RTT", class: "number wide", sort: liveRoundTrip,
     cell: (member) => roundTrip(liveRoundTrip(member))},
   {title: "Address", class: "wide", sort: (member) => member.addresses[0],
@@ -62,8 +62,9 @@ export function membersView({parameters: {q, state, tag}}) {
     (!q || matchesSearch(q, [member.name, member.state, member.version, ...member.addresses,
       member.group ?? "", ...tagTexts(member)])));
   rows.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
-  const states = ["alive", "suspect", "dead", "left"].map((one) =>
-    [one, capitalize(one), inState(one).length]);
+  const states = ["alive", "suspect", "dead", "left", "forgotten"]
+    .map((one) => [one, capitalize(one), inState(one).length])
+    .filter(([one, , total]) => one !== "forgotten" || total > 0 || state === one);
   return page({title: "Members", cli: "sotto members --all"},
     outdated("members"),
     h("div.toolbar", {}, search("Search names, addresses and tags"),

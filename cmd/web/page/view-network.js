@@ -83,7 +83,7 @@ function reachCard() {
 
 function dropsNote() {
   const drops = Object.entries(part("status")?.frames.dropped ?? {}).filter(([, number]) => number);
-  return drops.length > 0 && note("Dropped since sottod started: ",
+  return drops.length > 0 && note("Dropped since the node started: ",
     drops.map(([reason, number]) => `${count(number)} ${words(reason)}`).join(", "));
 }
 

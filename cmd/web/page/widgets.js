@@ -33,7 +33,8 @@ export const stateLevel = (state) => STATE_LEVELS[state] ?? "unknown";
 export const icon = (name) => h("svg.icon", {viewBox: "0 0 16 16", "aria-hidden": "true"},
   h("path", {d: ICONS[name]}));
 export const levelIcon = (level) =>
-  h("span.level", {class: level, role: "img", "aria-label": level}, icon(level));
+  h("span.level", {class: level, role: "img", "aria-label": level === "info" ? "note" : level},
+    icon(level));
 export const badge = (level, text) => h("span.badge", {class: level}, icon(level), text);
 export const stateBadge = (state) => badge(stateLevel(state), state);
 export const memberLink = (name) => h("a.name", {href: href("members", name)}, name);
@@ -116,8 +117,8 @@ export function problemList(problems, limit = 12) {
 
 function unsupported(subject) {
   const {node, version} = part("status") ?? {};
-  return empty("Not supported by this daemon",
-    `The sottod on ${node} (version ${version}) does not report ${subject}.`);
+  return empty("Not supported by this node",
+    `The node ${node} (version ${version}) does not report ${subject}.`);
 }
 
 // What to show in place of a part that has no data. Null if it has data.
@@ -162,9 +163,16 @@ export function choice(label, parameter, options, reset = "page") {
     text, total !== undefined && muted(" ", count(total)))));
 }
 
+function showTopOfCard({currentTarget}) {
+  const section = currentTarget.closest(".card");
+  if (section.getBoundingClientRect().top < 0) section.scrollIntoView();
+}
+
 export function pager({first, last, total, previous, next, labels = ["Previous", "Next"]}) {
-  const button = (link, text) =>
-    h("a.button", {href: link || null, "aria-disabled": link ? null : "true"}, text);
+  // With a tabindex, a button keeps the focus when it loses its link on the last page.
+  const button = (link, text) => h("a.button", {tabindex: link ? 0 : -1, role: "link",
+    href: link || null, "aria-disabled": link ? null : "true",
+    onclick: link ? showTopOfCard : null}, text);
   return h("div.pager", {}, muted(`${count(first)}–${count(last)} of ${count(total)}`),
     button(previous, labels[0]), button(next, labels[1]));
 }

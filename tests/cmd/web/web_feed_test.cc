@@ -94,6 +94,27 @@ TEST(EventHistory, AUserEventCannotPoseAsAnEviction) {
   EXPECT_EQ(FeedField(history.PageJson({.type = "user"}), "/matches"), "1");
 }
 
+TEST(EventHistory, FindsTheShownWordsInAnyOrderAndCase) {
+  EventHistory history;
+  history.Add({.event = "died", .member = "gw-3", .by = {"a", "b", "c", "d", "gw-9"}}, "{}");
+  EXPECT_EQ(FeedField(history.PageJson({}), "/events/0/summary"),
+            R"json(["was declared dead (reported by a, b, c, d and 1 more)",""])json");
+  history.Add({.event = "user_event",
+               .member = "gw-1",
+               .message = {.name = "deploy", .content = {.payload = "ÉTÉ ΟΔΟΣ"}}},
+              "{}");
+  const auto matches = [&](const std::string& text) {
+    return FeedField(history.PageJson({.text = text}), "/matches");
+  };
+  for (const char* text : {"dead", " DEAD  gw-3", "died", "gw-9", "été sent", "οδος"}) {
+    EXPECT_EQ(matches(text), "1") << text;
+  }
+  for (const char* text : {"dead gw-1", "ete", "\xc3", "\xff"}) {
+    EXPECT_EQ(matches(std::string("dead ") + text), "0") << text;
+  }
+  EXPECT_EQ(matches(" "), "2");
+}
+
 TEST(ReachSummary, KeepsTheMembersWithFaults) {
   api::Reach reach;
   for (int i = 0; i < 100; ++i) reach.members.push_back(std::to_string(i));
