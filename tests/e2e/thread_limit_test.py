@@ -1,8 +1,9 @@
-"""At the system's limit on threads, a program reports an error or continues. It never aborts."""
+"""At a limit on threads or open files, a program reports an error or continues. It never aborts."""
 
 import os
 import pathlib
 import random
+import resource
 import signal
 import unittest
 
@@ -11,6 +12,7 @@ from source_tree import BIN, program
 from waiting import LIMIT_S, wait_for
 
 HANDLER = '[[handler]]\non = "user_event:{0}"\nrun = ["/usr/bin/touch", "{1}/{0}"]\n'
+SERVICE = '[[service]]\nname = "{0}"\nport = 1\ncheck = {{ run = ["/usr/bin/touch", "{1}/{0}"] }}\n'
 
 
 class ThreadLimitTest(unittest.TestCase):
@@ -92,3 +94,59 @@ class ThreadLimitTest(unittest.TestCase):
             self.cluster.start("a")
             self.set_limit(1)
             self.assertEqual(self.cluster.stop("a", how), 0, self.cluster.log("a"))
+
+
+class FileLimitTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        self.cluster.init("a", start=False)
+
+    def add(self, template, names):
+        with open(self.cluster.config("a"), "a", encoding="utf-8") as config:
+            config.writelines(template.format(name, self.cluster.folder) for name in names)
+
+    def raise_limit_until_it_runs(self, argv):
+        self.add(HANDLER, ["first"])
+        self.add(SERVICE, ["web"])
+        variables = {f"SOTTO_{part}__BIND": str(free_port()) for part in ("HTTP", "DNS", "CONSUL")}
+        errors = ""
+        for files in range(4, 100):
+            name = f"limit{files}"
+            process = self.cluster.spawn(name, ["prlimit", f"--nofile={files}", *argv], variables)
+            wait_for("an exit or a start",
+                     lambda: process.poll() is not None or "ready" in self.cluster.log(name),
+                     details=self.cluster.log_tails)
+            process.terminate()
+            if process.wait(LIMIT_S) == 0:
+                return self.assertIn("Raise the limit on open files", " ".join(errors.split()))
+            errors += self.cluster.log(name)
+            self.assertGreater(process.returncode, 0, self.cluster.log(name))
+        return self.fail(errors)
+
+    def test_a_start_of_sottod_fails_with_an_error(self):
+        self.raise_limit_until_it_runs([BUILT.sottod, "--config", self.cluster.config("a")])
+
+    def test_an_embedded_start_returns_an_error(self):
+        self.raise_limit_until_it_runs([str(BIN.parent / "docs/examples/daemon/catalogd"),
+                                        self.cluster.config("a"), str(self.cluster.home("a"))])
+
+    def test_the_checks_and_handlers_of_a_reload_run_once_files_are_free(self):
+        self.cluster.start("a")
+        pid = self.cluster.pid("a")
+        names = [f"n{number}" for number in range(12)]
+        self.add(SERVICE, [f"check-{name}" for name in names])
+        self.add(HANDLER, names)
+        usual = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE,
+                         (len(os.listdir(f"/proc/{pid}/fd")) + 6, usual[1]))
+        self.cluster.send_signal("a", signal.SIGHUP)
+        wait_for("the reload",
+                 lambda: "reload" in self.cluster.log("a") or self.cluster.exit_code("a"),
+                 details=self.cluster.log_tails)
+        self.cluster.check_running("a")
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, usual)
+        self.cluster.run("a", "reload")
+        self.cluster.run("a", "event", names[-1])
+        for file in names[-1], *(f"check-{name}" for name in names):
+            wait_for(file, pathlib.Path(self.cluster.folder, file).exists,
+                     details=self.cluster.log_tails)
