@@ -63,8 +63,8 @@ constexpr SetupAdvice kRows[] = {
      "and check the network. If it is a host that is gone for good",
      "sotto forget $1"},
     {kReplica, codes::kContactsUnreached,
-     "Allow UDP and TCP between the replicas, and test each address with `nc -vz HOST 7950`. Then "
-     "compare sync.tls.ca."},
+     "Give each replica its own address in gossip.bind. Allow UDP and TCP between the replicas, "
+     "and test each address with `nc -vz HOST 7950`. Then compare sync.tls.ca."},
 
     // Certificates.
     {kCompanyCertificate, kExpiry,
