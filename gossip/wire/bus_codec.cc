@@ -60,6 +60,8 @@ struct HeaderEncoder {
       std::string* name = IsPrefixPattern(pattern) ? header->add_prefixes() : header->add_topics();
       *name = PatternName(pattern);
     }
+    header->set_since(interest.since);
+    for (const std::string& pattern : interest.removed) header->add_removed(pattern);
     return {};
   }
   std::string_view operator()(const Message& message) const {
@@ -72,6 +74,8 @@ struct HeaderEncoder {
     out->mutable_ack()->set_has_subscriptions(ack.subscribes);
     // COMPAT(0.9.0): without this field, a starting publisher waits a second for an Interest.
     out->mutable_ack()->set_has_no_subscriptions(!ack.subscribes);
+    out->mutable_ack()->set_takes_changes(ack.takes_changes);
+    out->mutable_ack()->set_has_room(ack.has_room);
     return {};
   }
   std::string_view operator()(const Receipt& receipt) const {
@@ -120,16 +124,22 @@ absl::Status AddBatch(const wire::BusBatch& in, std::string_view data, std::vect
 }
 
 absl::Status AddInterest(const wire::BusInterest& in, std::vector<Frame>* out) {
-  const int count = in.topics_size() + in.prefixes_size();
+  const int count = in.topics_size() + in.prefixes_size() + in.removed_size();
   if (static_cast<size_t>(count) > kTopicsMax) {
     return BadFrame(absl::StrCat(count, " subscriptions; the limit is ", kTopicsMax));
   }
-  if (!std::all_of(in.topics().begin(), in.topics().end(), IsValidTopic) ||
+  const auto is_pattern = [](std::string_view pattern) {
+    return IsValidTopic(PatternName(pattern));
+  };
+  if (!std::all_of(in.removed().begin(), in.removed().end(), is_pattern) ||
+      !std::all_of(in.topics().begin(), in.topics().end(), IsValidTopic) ||
       !std::all_of(in.prefixes().begin(), in.prefixes().end(), IsValidTopic)) {
     return BadFrame("a subscription to an invalid topic");
   }
   Interest interest{in.version(), {in.topics().begin(), in.topics().end()}};
   for (const std::string& prefix : in.prefixes()) interest.topics.insert(PrefixPattern(prefix));
+  interest.since = in.since();
+  interest.removed.insert(in.removed().begin(), in.removed().end());
   out->emplace_back(std::move(interest));
   return absl::OkStatus();
 }
@@ -149,7 +159,8 @@ absl::Status AddFrame(std::string_view header, std::string_view data, std::vecto
       out->emplace_back(Message{in.message_id(), std::make_shared<const std::string>(data)});
       break;
     case wire::BusFrame::kAck:
-      out->emplace_back(Ack{in.ack().next(), in.ack().interest(), in.ack().has_subscriptions()});
+      out->emplace_back(Ack{in.ack().next(), in.ack().interest(), in.ack().has_subscriptions(),
+                            in.ack().takes_changes(), in.ack().has_room()});
       break;
     case wire::BusFrame::kReceipt:
       if (in.receipt().verdict() < static_cast<uint32_t>(Outcome::kDelivered) ||

@@ -49,15 +49,15 @@ class SmallPaths(unittest.TestCase):
 
         with Client(cluster.socket_path(1 - sender), LIMIT_S).subscribe(f"t{sender}") as items:
             self.assertIn(TopicItem("ready"), items)
-            pass_message()
             yield pass_message
 
     def join_and_publish(self, addresses, direction):
         with two_hosts(addresses) as cluster:
             drop_large_packets(direction)
             cluster.form(with_tokens=True)
-            with self.topic(cluster, 0), self.topic(cluster, 1):
-                pass
+            with self.topic(cluster, 0) as pass_there, self.topic(cluster, 1) as pass_back:
+                pass_there()
+                pass_back()
 
     def freeze_and_then_shrink(self):
         def freeze():

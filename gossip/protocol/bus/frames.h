@@ -83,10 +83,14 @@ struct Batch {
 };
 using BatchRef = std::shared_ptr<const Batch>;
 
-// All patterns that the sender subscribes to (pattern.h).
+// The patterns that the sender subscribes to (pattern.h).
 struct Interest {
   uint64_t version = 0;
   std::set<std::string> topics{};
+  // 0: `topics` is the whole list. Otherwise both sets have only the patterns that have changed
+  // since this version. They apply to that version and to any later one.
+  uint64_t since = 0;
+  std::set<std::string> removed{};
 };
 
 // A message of Send().
@@ -99,6 +103,9 @@ struct Ack {
   uint64_t next = 0;        // all batches below this sequence are settled
   uint64_t interest = 0;    // the Interest version in effect
   bool subscribes = false;  // to any topic
+  // COMPAT(0.9.0): it takes each Interest for the whole list.
+  bool takes_changes = false;
+  bool has_room = false;  // for this stream while it is idle
 };
 
 // The result of a Message. The values up to kFailed are sent in a Receipt.

@@ -9,7 +9,8 @@ namespace sotto::bus {
 namespace {
 
 constexpr size_t kDialsMax = 32;
-// With more streams than this, one that has only announced subscriptions closes at once.
+// With more streams than this, one that has only announced subscriptions closes at once, and an
+// idle one stays open only for a far subscriber.
 constexpr size_t kManyStreams = 128;
 constexpr size_t kRemovedSubscribersKept = 4'096;
 constexpr Duration kRetryMin = Duration::Millis(10);
@@ -268,14 +269,19 @@ void Machine::Deliver(Peer& peer, const BatchRef& batch) {
 
 // ---- publishing ---------------------------------------------------------------------------------
 
-void Machine::Receive(Peer& peer, Interest interest) {
+void Machine::Receive(Peer& peer, const Interest& interest) {
+  const Interest& known = peer.in.interest;
+  const InterestChange change = ChangeOf(known, interest);
+  const size_t count = known.topics.size() + change.added.size() - change.removed.size();
+  if (interest.since > known.version || (interest.version > known.version && count > kTopicsMax)) {
+    return EndStream(peer, peer.in.stream.id);
+  }
   peer.in.ack_at = now_;
   const bool is_first = !std::exchange(peer.start.is_interest_known, true);
   // The backlog also keeps delivered messages, so a member that has subscribed cannot get it later.
-  const TopicLog* backlog =
-      interest.topics.empty() ? nullptr : start_.TakeBacklogFor(now_, peer.name);
+  const TopicLog* backlog = count == 0 ? nullptr : start_.TakeBacklogFor(now_, peer.name);
   if (!is_first || !peer.takes_messages()) backlog = nullptr;
-  publisher_.OnInterest(now_, peer, std::move(interest), backlog);
+  publisher_.OnInterest(now_, peer, change, backlog);
 }
 
 bool Machine::IsAwaited(const Peer& peer) const {
@@ -364,6 +370,8 @@ void Machine::Receive(Peer& peer, Ack ack) {
   const bool has_settled = out.log.Acknowledge(now_, ack.next);
   if (has_settled || interest > out.interest_acknowledged) out.failures = 0;
   out.interest_acknowledged = std::max(out.interest_acknowledged, interest);
+  out.takes_changes = ack.takes_changes;
+  out.stream.has_room = ack.has_room;
   if (!out.is_busy) out.failures = 0;  // it answers a heartbeat
   if (has_settled || out.log.empty()) out.excused_until = now_;
   NoteSignOfLife(peer);
@@ -610,17 +618,22 @@ bool Machine::HasWork(const Peer& peer) const {
          (HasTopicWork(peer) || peer.out.sends.size() > 0 || MustAsk(peer));
 }
 
+bool Machine::HasRoomForIdleStreams() const { return streams_.size() <= kManyStreams; }
+
 void Machine::UpdateKept(Peer& peer) {
   Outbound& out = peer.out;
   if (out.is_kept) --kept_;
-  out.is_kept = peer.round_trip >= kFarRoundTrip && peer.status == Peer::kLiving &&
-                !peer.in.interest.topics.empty() && kept_ < kKeptStreamsMax &&
-                (out.has_published || peers_.size() <= kFewPeers);
+  const bool subscribes = peer.status == Peer::kLiving && !peer.in.interest.topics.empty();
+  out.is_kept = subscribes && peer.round_trip >= kFarRoundTrip && kept_ < kKeptStreamsMax &&
+                (out.published_at || peers_.size() <= kFewPeers);
   if (out.is_kept) ++kept_;
+  out.stream.is_in_use = subscribes && out.stream.has_room && HasRoomForIdleStreams() &&
+                         out.published_at && now_ < *out.published_at + kTopicInUseFor;
 }
 
 Instant Machine::HeartbeatDue(const Outbound& out) {
-  const bool is_needed = out.is_kept && !out.is_busy && out.heartbeat_at <= out.quiet_since;
+  const bool stays_open = out.is_kept || out.stream.is_in_use;
+  const bool is_needed = stays_open && !out.is_busy && out.heartbeat_at <= out.quiet_since;
   return is_needed ? out.quiet_since + kIdleTimeout : Instant::Never();
 }
 
@@ -637,10 +650,11 @@ Instant Machine::StepOutbound(Peer& peer) {
   UpdateKept(peer);
   const bool needs_stream = has_work || out.is_kept;
   if (out.stream.is_open) {
-    const bool lingers = out.stream.has_carried_data || streams_.size() <= kManyStreams;
+    const bool lingers = out.stream.has_carried_data || HasRoomForIdleStreams();
+    const bool stays_open = needs_stream || out.stream.is_in_use;
     const Duration idle_timeout = lingers ? kIdleTimeout : Duration();
     const Instant closes_at =
-        out.quiet_since + (needs_stream ? kSilenceWait.At(peer.round_trip) : idle_timeout);
+        out.quiet_since + (stays_open ? kSilenceWait.At(peer.round_trip) : idle_timeout);
     if (closes_at > now_) {
       const Instant heartbeat = HeartbeatDue(out);
       if (heartbeat > now_) next = std::min(next, heartbeat);
@@ -737,7 +751,11 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
     }
     in.unwritten_receipts.clear();
     if (std::exchange(in.ack_at, Instant::Never()) != Instant::Never()) {
-      frames->emplace_back(Ack{in.next_batch, in.interest.version, !subscriptions_.empty()});
+      frames->emplace_back(Ack{.next = in.next_batch,
+                               .interest = in.interest.version,
+                               .subscribes = !subscriptions_.empty(),
+                               .takes_changes = true,
+                               .has_room = HasRoomForIdleStreams()});
       in.unacknowledged_bytes = 0;
     }
     return false;
@@ -750,7 +768,8 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
   }
   if (HasUnwrittenInterest(*peer)) {
     out.stream.has_asked = MustAsk(*peer);
-    frames->emplace_back(subscriptions_.AsInterest());
+    const uint64_t known = std::max(out.interest_acknowledged, out.stream.interest_written);
+    frames->emplace_back(subscriptions_.AsInterest(out.takes_changes ? known : 0));
     out.stream.interest_written = subscriptions_.version();
     out.was_interest_written = true;
   }

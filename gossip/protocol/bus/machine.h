@@ -33,9 +33,11 @@
 
 namespace sotto::bus {
 
-// An idle stream then closes. If it leads to a far subscriber, it carries a heartbeat instead.
+// An idle stream then closes. It carries a heartbeat instead if it leads to a far subscriber, or
+// has had a topic message within kTopicInUseFor.
 inline constexpr Duration kIdleTimeout = Duration::Seconds(5);
-inline constexpr size_t kKeptStreamsMax = 64;
+inline constexpr Duration kTopicInUseFor = Duration::Minutes(2);
+inline constexpr size_t kKeptStreamsMax = 64;  // to far subscribers
 
 // Another member that supports the bus.
 struct Member {
@@ -121,6 +123,7 @@ class Machine {
   // Call them for the first and the last subscription to a pattern.
   void Subscribe(const std::string& topic);
   void Unsubscribe(const std::string& topic);
+  const Subscriptions& subscriptions() const { return subscriptions_; }
   // A gap for each member that is dead or does not serve the subscription to `topic`.
   std::vector<DeliveryRef> GapsBeforeReady(const std::string& topic) const;
   // Step() also steps the rules. Take their gaps before the actions.
@@ -189,6 +192,7 @@ class Machine {
   bool HasTopicWork(const Peer& peer) const;
   bool HasWork(const Peer& peer) const;
   void NoteSignOfLife(Peer& peer);
+  bool HasRoomForIdleStreams() const;
   void UpdateKept(Peer& peer);
   // When the stream needs its next heartbeat.
   static Instant HeartbeatDue(const Outbound& out);
@@ -202,7 +206,7 @@ class Machine {
   Instant StepReady();
   void Deliver(Peer& peer, const BatchRef& batch);
   void Receive(Peer& peer, BatchRef batch);
-  void Receive(Peer& peer, Interest interest);
+  void Receive(Peer& peer, const Interest& interest);
   void Receive(Peer& peer, Message message);
   void Receive(Peer& peer, Ack ack);
   void Receive(Peer& peer, Receipt receipt);

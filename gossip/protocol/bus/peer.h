@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -33,6 +34,8 @@ struct OutboundStream {
   bool has_carried_data = false;  // more than an Interest
   bool has_asked = false;         // it has carried the start phase's question
   uint64_t interest_written = 0;  // a version of this node's Interest
+  bool has_room = false;          // from the latest Ack
+  bool is_in_use = false;         // it stays open while it is idle, but is not reopened
 };
 
 // What this node sends to the peer.
@@ -50,11 +53,13 @@ struct Outbound {
   Instant unanswered_since;  // the same, but a new stream does not reset it
   int failures = 0;          // streams that ended since the last progress
   Instant retry_at;
-  Instant next_notice_at;      // the earliest time for another notice that the peer is unreachable
-  Instant excused_until;       // a sign of life postpones the stall until then
-  bool is_kept = false;        // the stream stays open while it is idle
-  bool has_published = false;  // this node has queued a topic message for the peer
-  Instant heartbeat_at;        // when the last one was written
+  Instant next_notice_at;  // the earliest time for another notice that the peer is unreachable
+  Instant excused_until;   // a sign of life postpones the stall until then
+  bool is_kept = false;    // the stream stays open while it is idle, and is reopened
+  Instant heartbeat_at;    // when the last one was written
+  // When this node last queued a topic message for the peer.
+  std::optional<Instant> published_at;
+  bool takes_changes = false;  // from the latest Ack
   bool was_interest_written = false;
   bool has_end_mark = false;  // this node has queued one for the peer
 };
@@ -78,7 +83,8 @@ struct Inbound {
   uint64_t next_message = 1;
   std::map<uint64_t, Outcome> outcomes;  // of the latest messages
   std::set<uint64_t> unwritten_receipts;
-  Interest interest;
+  Interest interest;    // the whole list
+  size_t prefixes = 0;  // in `interest`
 };
 
 // What this node's start phase has learned from the peer.

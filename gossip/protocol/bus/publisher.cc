@@ -15,42 +15,57 @@ constexpr Duration kUntrackedFor = Duration::Seconds(1);
 
 }  // namespace
 
-void Publisher::SetInterest(Peer& peer, Interest interest) {
-  lookup_ = Lookup();
-  for (const std::string& topic : peer.in.interest.topics) {
-    if (interest.topics.contains(topic)) continue;
-    const auto it = subscribers_.find(topic);
-    std::erase(it->second, &peer);
-    if (it->second.empty()) subscribers_.erase(it);
-    index_.Remove(topic);
+InterestChange ChangeOf(const Interest& known, const Interest& received) {
+  InterestChange change{received.version};
+  for (const std::string& pattern : received.topics) {
+    if (!known.topics.contains(pattern)) change.added.push_back(pattern);
   }
-  for (const std::string& topic : interest.topics) {
-    if (peer.in.interest.topics.contains(topic)) continue;
-    subscribers_[topic].push_back(&peer);
-    index_.Add(topic);
+  for (const std::string& pattern : received.since == 0 ? known.topics : received.removed) {
+    if (known.topics.contains(pattern) && !received.topics.contains(pattern)) {
+      change.removed.push_back(pattern);
+    }
   }
-  const bool has_prefix = std::ranges::any_of(interest.topics, IsPrefixPattern);
-  peer.out.log.SetInterest(has_prefix ? interest.version : 0);
-  peer.in.interest = std::move(interest);
+  return change;
 }
 
-void Publisher::OnInterest(Instant now, Peer& peer, Interest interest, const TopicLog* backlog) {
-  if (interest.version <= peer.in.interest.version) return;
+void Publisher::Apply(Peer& peer, const InterestChange& change) {
+  lookup_ = Lookup();
+  Inbound& in = peer.in;
+  for (const std::string& pattern : change.removed) {
+    const auto it = subscribers_.find(pattern);
+    std::erase(it->second, &peer);
+    if (it->second.empty()) subscribers_.erase(it);
+    index_.Remove(pattern);
+    in.interest.topics.erase(pattern);
+    if (IsPrefixPattern(pattern)) --in.prefixes;
+  }
+  for (const std::string& pattern : change.added) {
+    subscribers_[pattern].push_back(&peer);
+    index_.Add(pattern);
+    in.interest.topics.insert(pattern);
+    if (IsPrefixPattern(pattern)) ++in.prefixes;
+  }
+  in.interest.version = change.version;
+  peer.out.log.SetInterest(in.prefixes > 0 ? change.version : 0);
+}
+
+void Publisher::OnInterest(Instant now, Peer& peer, const InterestChange& change,
+                           const TopicLog* backlog) {
+  if (change.version <= peer.in.interest.version) return;
   if (backlog != nullptr) {
-    SetInterest(peer, std::move(interest));
+    Apply(peer, change);
     const auto is_wanted = [&](std::string_view topic) {
       return std::ranges::count(Subscribers(topic), &peer) > 0;
     };
     return peer.out.log.AppendFrom(now, *backlog, is_wanted);
   }
-  for (const std::string& pattern : interest.topics) {
-    // A topic that this node already serves has lost nothing.
-    if (peer.in.interest.topics.contains(pattern)) continue;
+  // A topic that this node already serves has lost nothing.
+  for (const std::string& pattern : change.added) {
     const std::optional<Instant> last = LastPublished(peer, pattern);
     if (last) peer.out.log.AppendLastPublished(now, pattern, now - *last);
   }
   peer.out.log.Trim(limits_.queue_bytes + kPublishBytesMax);
-  SetInterest(peer, std::move(interest));
+  Apply(peer, change);
 }
 
 std::optional<Instant> Publisher::LastPublished(const Peer& peer, std::string_view pattern) const {
@@ -133,7 +148,7 @@ std::span<Peer* const> Publisher::Publish(Instant now, std::string_view topic,
       log.Skip(now);
       continue;
     }
-    peer->out.has_published = true;
+    peer->out.published_at = now;
     log.Trim(limits_.queue_bytes);  // only a stalled or slow member's log is longer
     for (const std::string_view payload : payloads) {
       log.Append(now, topic, payload, limits_.batch_bytes);

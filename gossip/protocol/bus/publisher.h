@@ -4,6 +4,7 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_BUS_PUBLISHER_H_
 #define SOTTO_GOSSIP_PROTOCOL_BUS_PUBLISHER_H_
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -24,14 +25,23 @@ inline bool LossAffects(std::string_view pattern, std::string_view topic) {
   return topic.empty() || PatternMatches(pattern, topic);
 }
 
+// The difference between a peer's known patterns and those of a version.
+struct InterestChange {
+  uint64_t version = 0;
+  std::vector<std::string> added{};
+  std::vector<std::string> removed{};
+};
+
+InterestChange ChangeOf(const Interest& known, const Interest& received);
+
 class Publisher {
  public:
   explicit Publisher(const Limits& limits) : limits_(limits) {}
 
   // Also tells the peer when each of its new topics was last published to. With a `backlog`, the
   // peer gets those messages instead.
-  void OnInterest(Instant now, Peer& peer, Interest interest, const TopicLog* backlog);
-  void Forget(Peer& peer) { SetInterest(peer, {}); }
+  void OnInterest(Instant now, Peer& peer, const InterestChange& change, const TopicLog* backlog);
+  void Forget(Peer& peer) { Apply(peer, ChangeOf(peer.in.interest, {})); }
 
   // Each peer that subscribes to the topic and may use it, once. Valid until the next call.
   std::span<Peer* const> Subscribers(std::string_view topic) const;
@@ -60,7 +70,7 @@ class Publisher {
   };
 
   void LookUp(std::string_view topic) const;
-  void SetInterest(Peer& peer, Interest interest);
+  void Apply(Peer& peer, const InterestChange& change);
   void NotePublished(Instant now, std::string_view topic);
   std::optional<Instant> LastPublished(const Peer& peer, std::string_view pattern) const;
 

@@ -24,6 +24,7 @@ void Subscriptions::Add(Instant now, const std::string& topic) {
   topics_[topic] = {++version_, now, now};
   index_.Add(topic);
   unready_.push_back(topic);
+  NoteChange(topic);
 }
 
 void Subscriptions::Remove(const std::string& topic) {
@@ -31,6 +32,13 @@ void Subscriptions::Remove(const std::string& topic) {
   index_.Remove(topic);
   std::erase(unready_, topic);
   ++version_;
+  NoteChange(topic);
+}
+
+// More changes than patterns would cost more than the whole list.
+void Subscriptions::NoteChange(const std::string& topic) {
+  changes_.push_back(topic);
+  while (changes_.size() > topics_.size()) changes_.pop_front();
 }
 
 Subscriptions::Routed Subscriptions::Route(const BatchRef& batch) const {
@@ -59,9 +67,16 @@ Subscriptions::Routed Subscriptions::Route(const BatchRef& batch) const {
   return routed;
 }
 
-Interest Subscriptions::AsInterest() const {
+Interest Subscriptions::AsInterest(uint64_t since) const {
   Interest interest{version_};
-  for (const auto& [topic, added] : topics_) interest.topics.insert(topic);
+  if (since == 0 || version_ - since > changes_.size()) {
+    for (const auto& [topic, added] : topics_) interest.topics.insert(topic);
+    return interest;
+  }
+  interest.since = since;
+  for (size_t i = changes_.size() - (version_ - since); i < changes_.size(); ++i) {
+    (contains(changes_[i]) ? interest.topics : interest.removed).insert(changes_[i]);
+  }
   return interest;
 }
 

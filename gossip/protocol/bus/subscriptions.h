@@ -5,6 +5,7 @@
 #define SOTTO_GOSSIP_PROTOCOL_BUS_SUBSCRIPTIONS_H_
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <string>
@@ -36,7 +37,8 @@ class Subscriptions {
   uint64_t version() const { return version_; }
   // The version that added the topic.
   uint64_t VersionOf(const std::string& topic) const { return topics_.at(topic).version; }
-  Interest AsInterest() const;
+  // The changes after version `since`. It is the whole list if `since` is 0 or too old.
+  Interest AsInterest(uint64_t since) const;
   // Whether something that happened `age` ago, by another node's clock, may have followed Add().
   bool MayPrecede(const std::string& topic, Instant now, Duration age) const;
   // The topics that need a gap for an unknown process that ended at `ended`: those that were added
@@ -56,7 +58,10 @@ class Subscriptions {
     Instant covered_until;  // for CoverEnd
   };
 
+  void NoteChange(const std::string& topic);
+
   std::map<std::string, Added, std::less<>> topics_;
+  std::deque<std::string> changes_;  // the pattern of each recent version, the oldest first
   PatternIndex index_;
   std::vector<std::string> unready_;  // the oldest first
   uint64_t version_ = 0;

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -58,6 +59,19 @@ TEST(BusCodecTest, TheLargestInterestFitsAndALargerOneIsRejected) {
   EXPECT_EQ(interest.topics, std::get<Interest>(frames.at(0)).topics);
   interest.topics.insert("more");
   EXPECT_EQ("the peer sent 1025 subscriptions; the limit is 1024", Rejection(BytesOf(interest)));
+}
+
+TEST(BusCodecTest, AChangeOfInterestAndTheOffersOfAnAckArrive) {
+  std::vector<Frame> frames;
+  const Ack ack{.takes_changes = true, .has_room = true};
+  ASSERT_TRUE(
+      DecodeFrames(BytesOf(Interest{9, {"a"}, 6, {"b", "c*"}}) + BytesOf(ack), &frames).ok());
+  EXPECT_EQ(6u, std::get<Interest>(frames.at(0)).since);
+  EXPECT_EQ((std::set<std::string>{"b", "c*"}), std::get<Interest>(frames.at(0)).removed);
+  EXPECT_TRUE(std::get<Ack>(frames.at(1)).takes_changes);
+  EXPECT_TRUE(std::get<Ack>(frames.at(1)).has_room);
+  EXPECT_EQ("the peer sent a subscription to an invalid topic",
+            Rejection(BytesOf(Interest{9, {}, 6, {"*"}})));
 }
 
 TEST(BusCodecTest, BadFramesAreRejectedWithTheReason) {

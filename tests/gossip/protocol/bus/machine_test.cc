@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -323,6 +324,164 @@ TEST_F(BusMachineTest, ASubscriberWithANewBootIdDoesNotGetTheBacklogAgain) {
   machine_.SetMembers({renewed});
   AddSubscriber(renewed, "t");
   EXPECT_LT(machine_.QueuedBytes(), 1'024u);
+}
+
+// A publisher that has sent one message to a near subscriber.
+class BusIdleStreamTest : public BusMachineTest {
+ protected:
+  BusIdleStreamTest() {
+    machine_.SetMembers({Living(1)});
+    AddSubscriber(Living(1), "t");
+    machine_.OnClosed(machine_.Accept("n1", Living(1).boot_id, 1).value().stream, "idle");
+    const std::string_view payload = "x";
+    machine_.Publish("t", {&payload, 1});
+    stream_ = Step<DialStream>().at(0).stream;
+    machine_.OnOpened(stream_, 1);
+  }
+
+  // Answers every frame with `ack`. Returns how long the stream stays open.
+  Duration TimeUntilClosed(const Ack& ack) {
+    Instant now;
+    for (; now < Instant() + Duration::Minutes(60); now += Duration::Seconds(1)) {
+      std::vector<Frame> frames;
+      machine_.At(now).Pull(stream_, &frames);
+      if (!frames.empty()) machine_.OnFrame(stream_, ack);
+      if (!Step<CloseStream>().empty()) break;
+    }
+    return now - Instant();
+  }
+
+  void AcceptManyStreams() {
+    for (uint8_t number = 2; number < 140; ++number) {
+      machine_.Accept(Living(number).name, Living(number).boot_id, 1);
+    }
+  }
+
+  StreamId stream_ = 0;
+};
+
+TEST_F(BusIdleStreamTest, ItStaysOpenWhileTheTopicIsInUse) {
+  const Duration open = TimeUntilClosed({.next = 2, .has_room = true});
+  EXPECT_GE(open, kTopicInUseFor);
+  EXPECT_LE(open, kTopicInUseFor + kIdleTimeout);
+  EXPECT_EQ(Instant::Never(), machine_.Step());
+}
+
+TEST_F(BusIdleStreamTest, ItClosesIfTheSubscriberHasNoRoom) {
+  EXPECT_EQ(kIdleTimeout, TimeUntilClosed({.next = 2}));
+}
+
+TEST_F(BusIdleStreamTest, ACrowdedNodeNeitherKeepsItNorOffersRoom) {
+  const auto offers_room = [this] {
+    const StreamId inbound = machine_.Accept("n1", Living(1).boot_id, 1).value().stream;
+    machine_.OnFrame(inbound, Interest{1, {"t"}});
+    std::vector<Frame> frames;
+    machine_.Pull(inbound, &frames);
+    return std::get<Ack>(frames.at(0)).has_room;
+  };
+  EXPECT_TRUE(offers_room());
+  AcceptManyStreams();
+  EXPECT_FALSE(offers_room());
+  machine_.TakeActions();
+  EXPECT_EQ(kIdleTimeout, TimeUntilClosed({.next = 2, .has_room = true}));
+}
+
+TEST_F(BusIdleStreamTest, ASilentOneClosesAndIsNotReopened) {
+  ASSERT_TRUE(PassOneBatch(stream_));
+  machine_.OnFrame(stream_, Ack{.next = 2, .has_room = true});
+  machine_.Step();
+  machine_.At(Instant() + kSilenceWait.floor).Step();
+  const std::vector<Action> actions = machine_.TakeActions();
+  ASSERT_EQ(1u, actions.size());
+  EXPECT_TRUE(std::holds_alternative<CloseStream>(actions[0]));
+  EXPECT_TRUE(Step<DialStream>().empty());
+}
+
+// A node with four subscriptions, which it has written to one member.
+class BusInterestTest : public BusMachineTest {
+ protected:
+  using Patterns = std::set<std::string>;
+
+  BusInterestTest() {
+    machine_.SetMembers({Living(1)});
+    for (const char* topic : {"a", "b", "c", "d"}) machine_.Subscribe(topic);
+    Reopen(1);
+    EXPECT_EQ(4u, PullInterest().topics.size());
+  }
+
+  void Reopen(uint64_t session) {
+    machine_.OnClosed(stream_, "reset");
+    machine_.At(now_ += Duration::Seconds(1));
+    stream_ = Step<DialStream>().at(0).stream;
+    machine_.OnOpened(stream_, session);
+  }
+
+  Interest PullInterest() {
+    std::vector<Frame> frames;
+    machine_.Pull(stream_, &frames);
+    return std::get<Interest>(frames.at(0));
+  }
+
+  Instant now_;
+  StreamId stream_ = 0;
+};
+
+TEST_F(BusInterestTest, OnlyUnacknowledgedChangesAreRepeatedUntilTheMemberLosesItsState) {
+  machine_.OnFrame(stream_, Ack{.next = 1, .interest = 4, .takes_changes = true});
+  machine_.Subscribe("e");
+  EXPECT_EQ(Patterns{"e"}, PullInterest().topics);
+  machine_.Unsubscribe("a");
+  EXPECT_EQ(Patterns{}, PullInterest().topics);
+  Reopen(1);
+  const Interest repeated = PullInterest();
+  EXPECT_EQ(4u, repeated.since);
+  EXPECT_EQ(Patterns{"e"}, repeated.topics);
+  EXPECT_EQ(Patterns{"a"}, repeated.removed);
+  Reopen(2);
+  const Interest whole = PullInterest();
+  EXPECT_EQ(0u, whole.since);
+  EXPECT_EQ((Patterns{"b", "c", "d", "e"}), whole.topics);
+}
+
+TEST_F(BusInterestTest, AMemberThatIsFarBehindGetsTheWholeList) {
+  machine_.OnFrame(stream_, Ack{.next = 1, .interest = 4, .takes_changes = true});
+  for (const char* topic : {"a", "b", "c"}) machine_.Unsubscribe(topic);
+  const Interest whole = PullInterest();
+  EXPECT_EQ(0u, whole.since);
+  EXPECT_EQ(Patterns{"d"}, whole.topics);
+}
+
+// COMPAT(0.9.0): it would take a change for the whole list.
+TEST_F(BusInterestTest, AMemberThatTakesNoChangesGetsWholeLists) {
+  machine_.OnFrame(stream_, Ack{.next = 1, .interest = 4});
+  machine_.Subscribe("e");
+  EXPECT_EQ(5u, PullInterest().topics.size());
+}
+
+TEST_F(BusMachineTest, AChangeOfInterestAppliesToAnyLaterVersionWithinTheLimit) {
+  const auto accept = [this] { return machine_.Accept("n1", Living(1).boot_id, 1).value().stream; };
+  const auto subscribed = [this] {
+    std::string topics;
+    for (const char* topic : {"a", "b", "c", "d"}) {
+      if (!machine_.Subscribers(topic).empty()) topics += topic;
+    }
+    return topics;
+  };
+  const StreamId stream = accept();
+  machine_.OnFrame(stream, Interest{2, {"a", "b*"}});
+  machine_.OnFrame(stream, Interest{4, {"c"}, 2, {"b*"}});
+  EXPECT_EQ("ac", subscribed());
+  machine_.OnFrame(stream, Interest{6, {"d"}, 2, {"b*", "c"}});
+  EXPECT_EQ("ad", subscribed());
+
+  Interest excess{7, {"b"}, 6};
+  while (excess.topics.size() < kTopicsMax)
+    excess.topics.insert(std::to_string(excess.topics.size()));
+  machine_.OnFrame(stream, excess);
+  EXPECT_EQ(1u, Step<CloseStream>().size());
+  machine_.OnFrame(accept(), Interest{9, {"b"}, 8});
+  EXPECT_EQ(1u, Step<CloseStream>().size());
+  EXPECT_EQ("ad", subscribed());
 }
 
 // A publisher in its start phase, with one member.
