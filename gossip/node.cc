@@ -1,7 +1,6 @@
 #include "gossip/node.h"
 
 #include <algorithm>
-#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <future>
@@ -17,6 +16,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/node/ask_and_wait.h"
+#include "gossip/node/first_result.h"
 #include "gossip/node/leave_status.h"
 #include "gossip/node/log_queue.h"
 #include "gossip/node/loop_thread.h"
@@ -50,20 +50,6 @@ std::chrono::milliseconds Bounded(std::chrono::milliseconds timeout) {
 std::chrono::milliseconds TimeLeftUntil(Instant deadline) {
   return Bounded(std::chrono::milliseconds((deadline - SteadyNow()).millis()));
 }
-
-// A promise that keeps the first result and ignores later ones.
-template <typename Result>
-class FirstResult {
- public:
-  std::future<Result> GetFuture() { return promise_.get_future(); }
-  void Set(Result result) {
-    if (!is_set_.exchange(true)) promise_.set_value(std::move(result));
-  }
-
- private:
-  std::promise<Result> promise_;
-  std::atomic<bool> is_set_{false};
-};
 
 }  // namespace
 
@@ -147,7 +133,6 @@ class Node::Impl {
   Result Wait(std::chrono::milliseconds timeout, Result begun, Work work,
               const std::function<std::optional<absl::Status>()>& check = nullptr) {
     const auto promise = std::make_shared<FirstResult<Result>>();
-    std::future<Result> future = promise->GetFuture();
     const absl::Status state = Run([&](NodeParts& parts) -> absl::Status {
       if (parts.context.stopped()) return absl::CancelledError("the node has stopped");
       work(parts, [promise](Result result) { promise->Set(std::move(result)); });
@@ -159,7 +144,7 @@ class Node::Impl {
     for (std::chrono::milliseconds left = timeout + kLoopGrace; left.count() > 0;) {
       if (const auto early = check ? check() : std::nullopt) return *early;
       const auto wait = check ? std::min(left, kWaitCheckInterval) : left;
-      if (future.wait_for(wait) == std::future_status::ready) return future.get();
+      if (std::optional<Result> result = promise->Take(wait)) return *std::move(result);
       left -= wait;
     }
     return CodedError(

@@ -262,8 +262,8 @@ void BusDriver::StepLater() {
   if (!std::exchange(is_step_due_, true)) host_.WakeAt(Instant());
 }
 
-void BusDriver::StepSoon() {
-  const bool is_burst = now_ - std::exchange(last_call_, now_) < kBurstGap;
+void BusDriver::StepSoon(bool is_alone) {
+  const bool is_burst = now_ - std::exchange(last_call_, now_) < kBurstGap && !is_alone;
   if (is_burst || is_step_due_) return StepLater();
   Step();
   last_call_ = host_.Now();

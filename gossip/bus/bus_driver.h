@@ -202,7 +202,8 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   // Tells the subscriptions if this node has stopped being a member, or is one again.
   void UpdateMembership();
   // Steps at once after a pause, and later during a burst, so that the burst forms batches.
-  void StepSoon();
+  // `is_alone`: the caller knows that no burst follows.
+  void StepSoon(bool is_alone = false);
   void StepLater();
   bool WriteStreams();
   // Call it after each input to the gap rules. Their gaps overtake the machine's pending actions.
@@ -262,7 +263,8 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   bool has_reported_loss_ = false;  // the subscribers need that gap as they need a message
   std::atomic<bool> has_awaited_start_{false};  // only the first Publish() waits for subscriptions
   std::map<uint64_t, std::function<void(absl::Status)>> sends_;  // each `done`, by message id
-  Instant sends_end_at_ = Instant::Never();                      // set by LimitSends()
+  size_t unfinished_messages_ = 0;           // incoming ones that await FinishMessage()
+  Instant sends_end_at_ = Instant::Never();  // set by LimitSends()
 };
 
 }  // namespace sotto

@@ -85,7 +85,8 @@ absl::Status BusDriver::Send(const MemberInfo& to, std::string payload,
                                    to.name, " or other members; retry after some have completed"));
   }
   sends_.emplace(id, std::move(done));
-  StepSoon();
+  // A caller that waits for each receipt can be as quick as a burst, but forms no batch.
+  StepSoon(/*is_alone=*/sends_.size() == 1);
   return absl::OkStatus();
 }
 
@@ -104,6 +105,7 @@ void BusDriver::UnlimitSends() {
 }
 
 void BusDriver::Perform(const bus::DeliverMessage& action) {
+  ++unfinished_messages_;
   const Protocol& protocol = host_.Membership();
   const BootId& sender = action.ticket.boot_id;
   const StatementRef alive = protocol.FindBoot(sender);
@@ -123,7 +125,7 @@ void BusDriver::FinishMessage(const bus::Ticket& ticket, bus::Outcome outcome) {
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return;
   Machine().FinishMessage(ticket, outcome);
-  StepSoon();
+  StepSoon(/*is_alone=*/--unfinished_messages_ == 0);
 }
 
 }  // namespace sotto

@@ -17,7 +17,7 @@ CallbackRunner::CallbackRunner(asio::io_context& io)
 CallbackRunner::CallbackRunner(Poster post) : post_(std::move(post)) {}
 
 void CallbackRunner::Post(std::function<void()> work) {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(post_mutex_);
   if (post_) post_(std::move(work));
 }
 
@@ -31,7 +31,7 @@ bool CallbackRunner::Run(const void* owner, const std::function<void()>& callbac
   if (fork_.InChild()) return false;
   {
     const std::lock_guard lock(mutex_);
-    if (!post_) return false;
+    if (is_stopped_) return false;
     running_ = true;
     owner_ = owner;
     runner_ = std::this_thread::get_id();
@@ -56,8 +56,9 @@ bool CallbackRunner::AwaitIdle(const void* owner) {
 
 void CallbackRunner::Stop() {
   {
-    const std::lock_guard lock(mutex_);
+    const std::scoped_lock lock(post_mutex_, mutex_);
     post_ = nullptr;
+    is_stopped_ = true;
   }
   AwaitIdle(nullptr);
 }

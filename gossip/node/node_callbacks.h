@@ -46,9 +46,12 @@ class CallbackRunner : public std::enable_shared_from_this<CallbackRunner> {
 
  private:
   const ForkGuard fork_;  // no callback runs in a forked child
+  // Post() wakes a thread while it holds post_mutex_, so Run() must not need that one.
+  std::mutex post_mutex_;
+  Poster post_;  // null after Stop: it must not outlive its io_context
   mutable std::mutex mutex_;
   std::condition_variable idle_;
-  Poster post_;  // null after Stop: it must not outlive its io_context
+  bool is_stopped_ = false;
   bool running_ = false;
   const void* owner_ = nullptr;
   std::thread::id runner_;

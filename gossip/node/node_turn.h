@@ -22,6 +22,7 @@
 #include <utility>
 
 #include "gossip/base/fork_watch.h"
+#include "gossip/node/after_turn.h"
 
 namespace sotto {
 
@@ -65,6 +66,7 @@ class TurnExecutor {
             [turn = shared_->turn, fork = shared_->fork, function = std::move(function)]() mutable {
               // A forked child may run the embedder's io_context.
               if (fork.InChild()) return NeverDestroy(std::move(function));
+              AfterTurn after;
               const std::lock_guard lock(*turn);
               // Moved out, so that what it owns goes while the turn is held.
               Function run(std::move(function));

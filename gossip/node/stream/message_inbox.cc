@@ -4,6 +4,8 @@
 #include <mutex>
 #include <utility>
 
+#include "gossip/node/after_turn.h"
+
 namespace sotto {
 
 struct MessageInbox::Counts {
@@ -56,8 +58,8 @@ MessageInbox::Place MessageInbox::Admit(const std::string& from, size_t bytes) {
 void MessageInbox::Post(ReceivedMessage message, Place place,
                         std::function<void(bus::Outcome)> done) {
   const auto expiry = std::chrono::steady_clock::now() + kCallbackTimeout;
-  runner_->Post([runner = runner_, receivers = receivers_, message = std::move(message),
-                 place = std::move(place), done = std::move(done), expiry]() mutable {
+  auto call = [runner = runner_, receivers = receivers_, message = std::move(message),
+               place = std::move(place), done = std::move(done), expiry]() mutable {
     bus::Outcome outcome = bus::Outcome::kBusy;
     if (std::chrono::steady_clock::now() < expiry) {
       runner->Run(receivers.get(), [&] {
@@ -67,7 +69,10 @@ void MessageInbox::Post(ReceivedMessage message, Place place,
     }
     place = nullptr;
     done(outcome);
-  });
+  };
+  // `done` takes the node lock.
+  AfterTurn::Run(
+      [runner = runner_, call = std::move(call)]() mutable { runner->Post(std::move(call)); });
 }
 
 }  // namespace sotto
