@@ -75,6 +75,8 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
 
   absl::Status PublishBatch(std::string_view topic,
                             std::span<const std::string_view> payloads) override;
+  absl::StatusOr<size_t> PublishMixed(std::span<const std::string_view> topics,
+                                      std::span<const std::string_view> payloads) override;
   absl::Status Publish(std::string_view topic, std::string_view payload,
                        std::chrono::milliseconds timeout) override;
   void WhenRoom(std::string_view topic, std::function<void()> callback) override;
@@ -160,6 +162,10 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   static bus::Member BusMemberOf(const MemberInfo& member);
 
   // bus_driver_publish.cc
+  // The refusals of a call that do not depend on its topics.
+  absl::Status CheckPublish(std::span<const std::string_view> payloads);
+  // Queues the messages for the other members, unless the topic is forbidden or has no room.
+  absl::Status Enqueue(std::string_view topic, std::span<const std::string_view> payloads);
   // Whether other nodes seem to be running, and this node has met none.
   bool HasUnmetMembers();
   // Whether this node has published, and does not know yet who subscribes.

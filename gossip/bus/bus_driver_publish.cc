@@ -40,18 +40,15 @@ absl::Status ValidateTopic(std::string_view topic) {
                    " characters from [A-Za-z0-9._:/-] and start with a letter or a digit"));
 }
 
-absl::Status BusDriver::PublishBatch(std::string_view topic,
-                                     std::span<const std::string_view> payloads) {
-  SOTTO_RETURN_IF_ERROR(fork_.Check());
-  const std::lock_guard lock(*lock_);
-  CancelFinish();
-  SOTTO_RETURN_IF_ERROR(ValidateTopic(topic));
+absl::Status BusDriver::CheckPublish(std::span<const std::string_view> payloads) {
   SOTTO_RETURN_IF_ERROR(CheckPayloads(payloads));
   if (is_stopped_) return NodeStopped();
   if (!local_.membership().ok()) return local_.membership();
-  if (leave_ != Leave::kNotBegun) return NodeHasLeft();
-  if (payloads.empty()) return absl::OkStatus();
-  UpdateMachine();
+  return leave_ == Leave::kNotBegun ? absl::OkStatus() : NodeHasLeft();
+}
+
+absl::Status BusDriver::Enqueue(std::string_view topic,
+                                std::span<const std::string_view> payloads) {
   if (own_rule_ && !own_rule_->Allows(Permission::kTopic, topic)) return CheckOwnRule(topic);
   if (const std::string* member = machine_.FindBlocker(topic)) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kMessagesExhausted,
@@ -60,9 +57,44 @@ absl::Status BusDriver::PublishBatch(std::string_view topic,
   }
   machine_.Publish(topic, payloads);
   published_ += payloads.size();
+  return absl::OkStatus();
+}
+
+absl::Status BusDriver::PublishBatch(std::string_view topic,
+                                     std::span<const std::string_view> payloads) {
+  SOTTO_RETURN_IF_ERROR(fork_.Check());
+  const std::lock_guard lock(*lock_);
+  CancelFinish();
+  SOTTO_RETURN_IF_ERROR(ValidateTopic(topic));
+  SOTTO_RETURN_IF_ERROR(CheckPublish(payloads));
+  if (payloads.empty()) return absl::OkStatus();
+  UpdateMachine();
+  SOTTO_RETURN_IF_ERROR(Enqueue(topic, payloads));
   local_.DeliverOwn(name_, topic, payloads);
   StepSoon();
   return absl::OkStatus();
+}
+
+absl::StatusOr<size_t> BusDriver::PublishMixed(std::span<const std::string_view> topics,
+                                               std::span<const std::string_view> payloads) {
+  SOTTO_RETURN_IF_ERROR(fork_.Check());
+  const std::lock_guard lock(*lock_);
+  CancelFinish();
+  for (const std::string_view topic : topics) {
+    if (!IsValidTopic(topic)) return ValidateTopic(topic);
+  }
+  SOTTO_RETURN_IF_ERROR(CheckPublish(payloads));
+  UpdateMachine();
+  size_t count = 0;
+  for (; count < payloads.size(); ++count) {
+    absl::Status status = Enqueue(topics[count], payloads.subspan(count, 1));
+    if (status.ok()) continue;
+    if (count == 0) return status;
+    break;
+  }
+  local_.DeliverOwnMixed(name_, topics, payloads.first(count));
+  StepSoon();
+  return count;
 }
 
 absl::Status BusDriver::Publish(std::string_view topic, std::string_view payload,

@@ -1,12 +1,15 @@
 // What sottod needs of a node's topics, because it publishes for other processes: its clients.
 //
-// Ownership: it belongs to the node. Threads: any; no call waits. Errors: none. After the node has
-// stopped, the calls do nothing.
+// Ownership: it belongs to the node. Threads: any; no call waits. Errors: only of PublishMixed().
+// After the node has stopped, the other calls do nothing.
 #ifndef SOTTO_GOSSIP_BUS_CLIENT_TOPICS_H_
 #define SOTTO_GOSSIP_BUS_CLIENT_TOPICS_H_
 
+#include <cstddef>
+#include <span>
 #include <string_view>
 
+#include "absl/status/statusor.h"
 #include "gossip/bus/topics.h"
 
 namespace sotto {
@@ -15,6 +18,10 @@ class Node;
 
 class ClientTopics : public Topics {
  public:
+  // Like PublishBatch(), with a topic for each payload. It stops before the first message whose
+  // topic is forbidden or has no room, and returns how many it has published. An error means none.
+  virtual absl::StatusOr<size_t> PublishMixed(std::span<const std::string_view> topics,
+                                              std::span<const std::string_view> payloads) = 0;
   // A client may have lost messages of `topic`, or of all topics if it is empty. Each subscription
   // that would have got them gets a gap from this node (GapReason::kLateSubscription).
   // Like a message, the gap cancels an earlier Finish(), and Flush() and Leave() wait for it.

@@ -81,6 +81,21 @@ void LocalTopics::DeliverOwn(const std::string& from, std::string_view topic,
   if (delivery) LimitUnreadBytes(*delivery);
 }
 
+void LocalTopics::DeliverOwnMixed(const std::string& from, std::span<const std::string_view> topics,
+                                  std::span<const std::string_view> payloads) {
+  if (topics_.empty() || payloads.empty()) return;
+  const auto batch = std::make_shared<bus::Batch>();
+  for (size_t i = 0; i < payloads.size(); ++i) batch->Add(topics[i], payloads[i]);
+  for (auto& [pattern, part] : machine_.subscriptions().Route(batch).parts) {
+    const auto delivery =
+        std::make_shared<const bus::Delivery>(bus::Delivery{from, std::move(part)});
+    for (const auto& subscriber : topics_.at(pattern).subscribers) {
+      if (subscriber->includes_own()) Push(*subscriber, delivery);
+    }
+    LimitUnreadBytes(*delivery);
+  }
+}
+
 void LocalTopics::ReportOwnLoss(const std::string& from, std::string_view topic) {
   if (!membership_.ok()) return;
   const auto gap = std::make_shared<const bus::Delivery>(

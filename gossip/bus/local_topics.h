@@ -49,6 +49,9 @@ class LocalTopics {
   // `from` is this node's name.
   void DeliverOwn(const std::string& from, std::string_view topic,
                   std::span<const std::string_view> payloads);
+  // The same, with a topic for each payload.
+  void DeliverOwnMixed(const std::string& from, std::span<const std::string_view> topics,
+                       std::span<const std::string_view> payloads);
   // An empty topic stands for all.
   void ReportOwnLoss(const std::string& from, std::string_view topic);
 

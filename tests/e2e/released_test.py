@@ -87,6 +87,23 @@ class MixedCluster(Fixture):
         for node in 0, 1:
             self.assertNotIn("VERSION_MISMATCH", cluster.run(node, "status", "-o", "json"))
 
+    def test_many_topics_and_changing_subscriptions_work_in_either_direction(self):
+        cluster = self.place(2, [1])
+        cluster.form()
+        old, new = (Client(cluster.socket_path(node), LIMIT_S) for node in (0, 1))
+        for sender, receiver, prefix in (old, new, "a"), (new, old, "b"):
+            rooms = {}
+            for topic in (f"{prefix}/{number}" for number in range(5)):
+                rooms[topic] = self.enterContext(receiver.subscribe(topic))
+                self.assertEqual(rooms[topic].read(LIMIT_S).kind, "ready")
+            with sender.publisher() as publisher:
+                for number in range(100):
+                    for topic in rooms:
+                        publisher.publish(b"%d" % number, topic)
+            for items in rooms.values():
+                self.assertEqual([items.read(LIMIT_S).payload for _ in range(100)],
+                                 [b"%d" % number for number in range(100)])
+
     def rejoin_limited_host(self, upgraded):
         cluster = self.place(2, upgraded)
         cluster.init(0)

@@ -2,6 +2,7 @@
 
 import asyncio
 import atexit
+import contextlib
 import json
 import multiprocessing
 import os
@@ -198,6 +199,36 @@ class RealDaemon(unittest.TestCase):
             self.assertEqual([item async for item in self.items], [])
         asyncio.run(read())
         self.assertIsNone(self.items.read())
+
+
+class LimitedHost(unittest.TestCase):
+    def test_a_publisher_loses_only_the_messages_of_a_refused_topic(self):
+        cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        cluster.init("a")
+        cluster.join("w", cluster.invite("a", "--group", "workers", "--valid", "1d",
+                                         "--allow", "topic:jobs"))
+        client = Client(cluster.socket_path("w"), LIMIT_S)
+        items = self.enterContext(client.subscribe("jobs"))
+        self.assertIn(TopicItem("ready"), items)
+        publisher, codes = client.publisher("jobs"), set()
+
+        @contextlib.contextmanager
+        def noting_errors():
+            try:
+                yield
+            except SottoError as error:
+                codes.add(error.code)
+
+        for number in range(200):
+            with noting_errors():
+                publisher.publish(b"%d" % number, "orders" if number % 10 == 5 else None)
+        with noting_errors():
+            publisher.close()
+        self.assertEqual(codes, {"NOT_PERMITTED"})
+        client.publish("jobs", "end")
+        read = iter(lambda: items.read(LIMIT_S).payload, b"end")
+        self.assertEqual([int(payload) for payload in read if payload],
+                         [number for number in range(200) if number % 10 != 5])
 
 
 def response(status, code=""):

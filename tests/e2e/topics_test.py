@@ -143,6 +143,24 @@ class Topics(unittest.TestCase):
         self.assertIn(b"last", (item.payload for item in items))
         self.assertEqual(cluster.processes["a"].wait(), 0)
 
+    def test_a_batch_can_name_the_topic_of_each_message(self):
+        near, far = self.subscribe(self.one), self.subscribe(self.two)
+        body = b"1\na\nother 1\nb\n%b 3\nc d\n1\ne\n" % self.topic.encode()
+        status, answer = self.post(f"/v1/topics/{self.topic}?batch=1", body)
+        self.assertEqual((status, answer["data"]["published"]), (200, 4))
+        for items in near, far:
+            self.assertEqual([next(items).payload for _ in range(3)], [b"a", b"c d", b"e"])
+
+    def test_a_publisher_of_many_topics_loses_nothing_to_back_pressure(self):
+        items = self.enterContext(self.two.subscribe(self.topic, prefix=True))
+        self.assertIn(TopicItem("ready"), items)
+        messages = [(f"{self.topic}/{n % 7}", b"%10000d" % n) for n in range(2_000)]
+        with self.one.publisher() as publisher:
+            for topic, payload in messages:
+                publisher.publish(payload, topic)
+        for message, item in zip(messages, items):
+            self.assertTrue(message == (item.topic, item.payload), item.reason)
+
     def test_bad_input_publishes_nothing(self):
         items = self.subscribe(self.two)
         path = f"/v1/topics/{self.topic}"
@@ -153,6 +171,8 @@ class Topics(unittest.TestCase):
                 (path + "?batch=1", b"1\na\n-1\n", "API_BAD_REQUEST"),
                 (path + "?batch=1", b"1\na\n99999999999\n", "MESSAGE_TOO_LARGE"),
                 (path + "?batch=1", b"0\n\n" * 65_537, "API_BAD_REQUEST"),
+                (path + "?batch=1", b"1\na\nother 1 1\nb\n", "API_BAD_REQUEST"),
+                (path + "?batch=1", b"1\na\n/other 1\nb\n", "TOPIC_INVALID"),
                 (path + "?bacth=1", b"", "API_BAD_REQUEST"),
                 ("/v1/topics/a%20b", b"x", "TOPIC_INVALID")):
             status, problem = self.post(target, body)

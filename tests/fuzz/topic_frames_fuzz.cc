@@ -25,10 +25,12 @@ std::string RewriteFrames(std::string_view input, size_t piece_bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
-  if (const auto payloads = api::ParseBatch(input); payloads.ok()) {
+  if (const auto messages = api::ParseBatch(input, "t"); messages.ok()) {
+    const auto& [payloads, topics] = *messages;
+    SOTTO_CHECK(topics.empty() || topics.size() == payloads.size());
     std::string batch;
-    for (const std::string_view payload : *payloads) api::AppendBatchRecord(payload, &batch);
-    SOTTO_CHECK(api::ParseBatch(batch).value() == *payloads);
+    for (const std::string_view payload : payloads) api::AppendBatchRecord(payload, &batch);
+    SOTTO_CHECK(api::ParseBatch(batch, "t").value().payloads == payloads);
   }
   SOTTO_CHECK(RewriteFrames(input, size) == RewriteFrames(input, 1 + size % 7));
 

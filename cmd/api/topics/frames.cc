@@ -51,13 +51,20 @@ void AppendBatchRecord(std::string_view payload, std::string* batch) {
   batch->append(payload).push_back('\n');
 }
 
-absl::StatusOr<std::vector<std::string_view>> ParseBatch(std::string_view batch) {
-  std::vector<std::string_view> payloads;
+absl::StatusOr<BatchMessages> ParseBatch(std::string_view batch, std::string_view topic) {
+  BatchMessages messages;
+  auto& [payloads, topics] = messages;
   while (!batch.empty()) {
     if (payloads.size() == kPublishMessagesMax) {
       return BadRequest(absl::StrCat("the batch has more than ", kPublishMessagesMax, " messages"));
     }
-    const std::optional<uint64_t> length = ParseLength(TakeUntil(&batch, '\n'));
+    std::string_view line = TakeUntil(&batch, '\n');
+    std::optional<uint64_t> length = ParseLength(line);
+    if (!length) {
+      topics.resize(payloads.size(), topic);
+      topics.push_back(TakeUntil(&line, ' '));
+      length = ParseLength(line);
+    }
     if (length) SOTTO_RETURN_IF_ERROR(CheckMessageSize(*length));
     if (!length || *length >= batch.size() || batch[*length] != '\n') {
       return BadRequest(absl::StrCat("message ", payloads.size() + 1,
@@ -67,7 +74,8 @@ absl::StatusOr<std::vector<std::string_view>> ParseBatch(std::string_view batch)
     payloads.push_back(batch.substr(0, *length));
     batch.remove_prefix(*length + 1);
   }
-  return payloads;
+  if (!topics.empty()) topics.resize(payloads.size(), topic);
+  return messages;
 }
 
 void AppendMessageHead(std::string_view from, std::string_view topic, size_t payload_bytes,

@@ -26,8 +26,14 @@ inline constexpr size_t kBatchBytesMax = size_t{2} << 20;
 absl::Status CheckMessageSize(uint64_t bytes);
 
 void AppendBatchRecord(std::string_view payload, std::string* batch);
-// INVALID_ARGUMENT API_BAD_REQUEST, MESSAGE_TOO_LARGE.
-absl::StatusOr<std::vector<std::string_view>> ParseBatch(std::string_view batch);
+
+struct BatchMessages {
+  std::vector<std::string_view> payloads;
+  std::vector<std::string_view> topics;  // one for each payload, or none if no record names one
+};
+
+// `topic` is for the records that name none. INVALID_ARGUMENT API_BAD_REQUEST, MESSAGE_TOO_LARGE.
+absl::StatusOr<BatchMessages> ParseBatch(std::string_view batch, std::string_view topic);
 
 struct TopicFrame {
   enum class Kind : uint8_t { kMessage, kGap, kReady };

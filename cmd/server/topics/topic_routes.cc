@@ -9,7 +9,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/bus/topics.h"
+#include "gossip/bus/client_topics.h"
 
 namespace sotto {
 namespace {
@@ -17,10 +17,21 @@ namespace {
 constexpr size_t kWaitingPublishersMax = 256;
 constexpr size_t kWaitingPublishBytesMax = size_t{128} << 20;
 
-absl::StatusOr<std::vector<std::string_view>> PayloadsOf(std::string_view body, bool is_batch) {
-  if (is_batch) return api::ParseBatch(body);
+absl::StatusOr<api::BatchMessages> MessagesOf(std::string_view topic, std::string_view body,
+                                              bool is_batch) {
+  if (is_batch) return api::ParseBatch(body, topic);
   SOTTO_RETURN_IF_ERROR(api::CheckMessageSize(body.size()));
-  return std::vector<std::string_view>{body};
+  return api::BatchMessages{{body}, {}};
+}
+
+// Returns how many of the messages it has published.
+absl::StatusOr<size_t> PublishMessages(ClientTopics& topics, std::string_view topic,
+                                       const api::BatchMessages& messages) {
+  if (messages.topics.empty()) {
+    SOTTO_RETURN_IF_ERROR(topics.PublishBatch(topic, messages.payloads));
+    return messages.payloads.size();
+  }
+  return topics.PublishMixed(messages.topics, messages.payloads);
 }
 
 // A sottod that leaves is about to exit. Clients of every release retry after API_BUSY.
@@ -49,9 +60,9 @@ void TopicRoutes::Publish(const StateAdmin& state, ApiRequest request,
   const auto publication = std::make_shared<Publication>();
   publication->topic = std::move(parameters.name);
   publication->body = std::move(request.body);
-  auto payloads = PayloadsOf(publication->body, parameters.batch);
-  if (!payloads.ok()) return call->Answer(Problem(payloads.status()));
-  publication->payloads = *std::move(payloads);
+  auto messages = MessagesOf(publication->topic, publication->body, parameters.batch);
+  if (!messages.ok()) return call->Answer(Problem(messages.status()));
+  publication->messages = *std::move(messages);
   publication->call = std::move(call);
   TryPublish(state, publication);
 }
@@ -64,22 +75,23 @@ bool TopicRoutes::HasRoomToWait(const Publication& publication) const {
 
 void TopicRoutes::TryPublish(const StateAdmin& state,
                              const std::shared_ptr<Publication>& publication) {
-  Topics& topics = state.node->topics();
+  ClientTopics& topics = ClientTopicsOf(*state.node);
+  const api::BatchMessages& messages = publication->messages;
   HttpCall& call = *publication->call;
   std::unique_lock lock(publish_mutex_);
   // An empty batch publishes nothing, but cancels the promise of Topics::Finish().
   if (is_refusing_) topics.PublishBatch(publication->topic, {}).IgnoreError();
-  const absl::Status status = is_refusing_
-                                  ? CodedError(absl::StatusCode::kFailedPrecondition,
-                                               codes::kNodeNotReady, "sottod is stopping")
-                                  : topics.PublishBatch(publication->topic, publication->payloads);
+  const absl::StatusOr<size_t> count = is_refusing_
+                                           ? CodedError(absl::StatusCode::kFailedPrecondition,
+                                                        codes::kNodeNotReady, "sottod is stopping")
+                                           : PublishMessages(topics, publication->topic, messages);
   lock.unlock();
-  if (status.ok()) {
-    const api::Published published{publication->payloads.size(),
-                                   topics.Subscribers(publication->topic).size()};
+  if (count.ok()) {
+    const api::Published published{*count, topics.Subscribers(publication->topic).size()};
     return call.Answer({.body = Respond(api::kPostTopic, {state.self, UnixMillis()}, published),
                         .close_if_crowded = true});
   }
+  const absl::Status& status = count.status();
   if (ErrorCode(status) != codes::kMessagesExhausted) return call.Answer(TopicProblem(status));
   if (!HasRoomToWait(*publication) || !call.ReserveWait(SIZE_MAX)) {
     HttpResponse busy = Problem(503, codes::kApiBusy, "too many publishers are waiting for room");
@@ -97,7 +109,9 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
     }
     TryPublish(state, waiter);
   };
-  topics.WhenRoom(publication->topic, [loop = loop_, retry] { loop->Post(retry); });
+  topics.WhenRoom(
+      messages.topics.empty() ? std::string_view(publication->topic) : messages.topics.front(),
+      [loop = loop_, retry] { loop->Post(retry); });
 }
 
 void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,

@@ -12,10 +12,9 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include <string_view>
 #include <utility>
-#include <vector>
 
+#include "cmd/api/topics/frames.h"
 #include "cmd/http/http_server.h"
 #include "cmd/server/admin/admin_routes.h"
 #include "cmd/server/topics/subscriber_pool.h"
@@ -45,7 +44,7 @@ class TopicRoutes {
   struct Publication {
     std::string topic;
     std::string body;
-    std::vector<std::string_view> payloads;  // views into `body`
+    api::BatchMessages messages;  // views into `topic` and `body`
     std::shared_ptr<HttpCall> call;
   };
 
