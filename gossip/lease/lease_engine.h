@@ -53,14 +53,15 @@ class LeaseEngine {
   virtual void Release(uint64_t operation, const lease::Grant& grant) = 0;
   virtual void Drop(uint64_t operation) = 0;
   virtual void ListLeases(uint64_t operation) = 0;
+  // `rule` is set if the sender is limited.
+  virtual void Receive(const std::string& from, const std::string& payload,
+                       const std::optional<GroupRule>& rule) = 0;
   virtual Output Run() = 0;
   virtual Health health() = 0;
   virtual void Stop() {}  // waits for the engine's own thread, if it has one
 
   // Only voters need these. With a database, the driver refuses a change of the voters.
   virtual void ChangeVoters(uint64_t /*operation*/, const VoterChange& /*change*/) {}
-  virtual void Receive(const std::string& /*from*/, const std::string& /*payload*/,
-                       const std::optional<GroupRule>& /*rule*/) {}
   virtual void OnStored(bool /*ok*/) {}
 };
 

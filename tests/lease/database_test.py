@@ -13,6 +13,7 @@ import re
 import signal
 import socket
 import sys
+import threading
 import time
 import unittest
 
@@ -194,6 +195,45 @@ class ContentionTest(unittest.TestCase):
             for setup, run in [(setup, pool.submit(contend, *setup)) for setup in setups]:
                 with self.subTest(setup):
                     self.assertEqual(run.result(), [])
+
+
+class HandOverTest(unittest.TestCase):
+    """Four workers on one host keep a lock busy, and one worker on another host wants it too."""
+
+    def check(self, kind):
+        with replicas_on(kind, 2) as replicas, concurrent.futures.ThreadPoolExecutor(4) as pool:
+            for host in (0, 1):
+                replicas.deploy(host)
+            replicas.wait_for_current()
+            trial, is_done = Trial(replicas), threading.Event()
+            trial.release(*trial.must_acquire([1], "busy", 10))
+
+            def work(host):
+                if grant := trial.acquire(host, "busy", 10, wait_s=2):
+                    time.sleep(0.05)
+                    trial.release(*grant)
+
+            def keep_busy():
+                while not is_done.is_set():
+                    work(0)
+
+            workers = [pool.submit(keep_busy) for _ in range(4)]
+            try:
+                while len(trial.holdings) < 60:
+                    work(1)
+            finally:
+                is_done.set()
+            for worker in workers:
+                worker.result()
+            self.assertEqual(trial.violations(), [])
+            hosts = [holding.host for holding in trial.holdings]
+            self.assertGreater(hosts.count(1), len(hosts) / 4, hosts)
+
+    def test_the_releasing_host_does_not_keep_a_lock_from_postgres(self):
+        self.check(PostgresServer)
+
+    def test_the_releasing_host_does_not_keep_a_lock_from_mariadb(self):
+        self.check(MariadbServer)
 
 
 class SingleReplicaTest(unittest.TestCase):

@@ -306,8 +306,20 @@ class RowWorld {
       wake = std::min(wake, client.next_call);
     }
     if (output.request) Send(host, *output.request);
+    for (const RowHint& hint : output.hints) SendHint(host, hint);
     if (output.wake != Instant::Never()) wake = std::min(wake, Global(host, output.wake));
     OnHost(host, std::max(wake - now_, Duration()) + Duration::Micros(50), nullptr);
+  }
+
+  // During the faults, a hint can be lost, late or false.
+  void SendHint(int host, RowHint hint) {
+    const int to = hint.member.back() - '0';
+    hint.member = "h" + std::to_string(host);
+    if (IsFaulty() && rng_.Chance(1, 10)) return;
+    OnHost(to, Delay(), [hint](RowMachine& machine) { machine.OnHint(hint); });
+    if (!IsFaulty() || !rng_.Chance(1, 10)) return;
+    const RowHint lie{RowHint::Type::kFreed, "h" + std::to_string(to), hint.name};
+    OnHost(host, Delay(), [lie](RowMachine& machine) { machine.OnHint(lie); });
   }
 
   void Call(Client& client, RowMachine& machine) {

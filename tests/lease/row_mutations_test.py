@@ -101,7 +101,8 @@ class RowMutationsTest(unittest.TestCase):
         objects = {file: self.compile(file, (CORE / file).read_text())
                    for file in (MACHINE, OBSERVER)}
         rest = ["gossip/protocol/rng.cc", "gossip/protocol/fixed_point.cc",
-                "gossip/base/group_rule.cc", "tests/lease/explore_rows.cc"]
+                "gossip/protocol/lease/row_hints.cc", "gossip/base/group_rule.cc",
+                "tests/lease/explore_rows.cc"]
         objects["rest"] = self.compile("rest", "".join(f'#include "{path}"\n' for path in rest))
         for name, (file, *edits) in MUTATIONS.items():
             with self.subTest(name):

@@ -14,6 +14,7 @@
 #include "gossip/base/worker_pool.h"
 #include "gossip/node.h"
 #include "gossip/protocol/lease/row_machine.h"
+#include "gossip/wire/lease_codec.h"
 #include "store/tables/lease_rows.h"
 #include "store/tables/server_watch.h"
 
@@ -28,6 +29,12 @@ uint64_t HighestVoterToken(const lease::StoredState& state) {
 
 bool HasDatabaseLocks(const MemberInfo& member) {
   return member.is_self || (member.claims->capabilities & kCapabilityDatabaseLocks) != 0;
+}
+
+// Hints reuse two messages of the voters' protocol, which has other meanings for them.
+bool TakesLockHints(const NodeView& view, const std::string& name) {
+  const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
+  return member != view.members.end() && member->name == name && HasDatabaseLocks(*member);
 }
 
 std::vector<std::string> LiveMembersWithoutSetting(const NodeView& view) {
@@ -94,6 +101,19 @@ class DatabaseLeases final : public LeaseEngine {
   void Drop(uint64_t operation) override { machine_.Drop(operation); }
   void ListLeases(uint64_t operation) override { machine_.ListLeases(operation); }
 
+  void Receive(const std::string& from, const std::string& payload,
+               const std::optional<GroupRule>& rule) override {
+    const std::optional<lease::Message> message = lease::DecodeMessage(payload);
+    if (!message || !lease::IsValidLeaseName(message->name)) return;
+    if (rule && !rule->Allows(Permission::kLock, message->name)) return;
+    if (!TakesLockHints(*host_.view(), from)) return;
+    if (message->kind == lease::Kind::kQuery) {
+      machine_.OnHint({lease::RowHint::Type::kWaiting, from, message->name, message->holder});
+    } else if (message->kind == lease::Kind::kFreed) {
+      machine_.OnHint({lease::RowHint::Type::kFreed, from, message->name});
+    }
+  }
+
   Output Run() override {
     std::optional<lease::RowReply> reply = ExchangeReply(std::nullopt);
     // The clock is read after the reply was taken, so no wait starts before its row was written.
@@ -107,6 +127,7 @@ class DatabaseLeases final : public LeaseEngine {
     }
     if (!servers_->IsPending()) machine_.OnServersAnswered();
     lease::RowMachine::Output output = machine_.Run();
+    for (const lease::RowHint& hint : output.hints) Send(hint);
     if (output.request) Start(*output.request);
     for (lease::Result& result : output.results) {
       result.is_from_database = true;
@@ -132,6 +153,15 @@ class DatabaseLeases final : public LeaseEngine {
   }
 
  private:
+  void Send(const lease::RowHint& hint) {
+    if (!TakesLockHints(*host_.view(), hint.member)) return;
+    const bool is_freed = hint.type == lease::RowHint::Type::kFreed;
+    host_.send(hint.member,
+               lease::EncodeMessage({.kind = is_freed ? lease::Kind::kFreed : lease::Kind::kQuery,
+                                     .name = hint.name,
+                                     .holder = hint.holder}));
+  }
+
   // The reply to a write or to a failed read has no epoch.
   void AddOtherServers(lease::RowSnapshot& snapshot) {
     if (snapshot.epoch.empty()) return;

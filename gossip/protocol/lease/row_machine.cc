@@ -126,20 +126,42 @@ bool RowMachine::LoseIfLate(Session& session) {
   return true;
 }
 
+// ---- hints --------------------------------------------------------------------------------------
+
+void RowMachine::OnHint(const RowHint& hint) {
+  if (hint.type == RowHint::Type::kFreed) return hints_.OnFreed(hint);
+  const Row row = observer_.RowOf(hint.name);
+  const bool is_held_here = row.holder != 0 && row.member == self_;
+  hints_.OnWaiting(hint, !is_held_here && released_.contains(hint.holder), now_);
+}
+
+void RowMachine::ApplyHints(Session& session) const {
+  if (session.goal != Goal::kAcquire || session.write || IsForbidden(session)) return;
+  const std::string& name = session.grant.name;
+  session.due = std::max(std::min(session.due, hints_.ReadBy(name)), hints_.YieldsUntil(name));
+}
+
+bool RowMachine::IsYielding(const Session& session) const {
+  return session.goal == Goal::kAcquire && now_ < hints_.YieldsUntil(session.grant.name);
+}
+
 // ---- requests -----------------------------------------------------------------------------------
 
 RowMachine::Output RowMachine::Run() {
   OnTime();
   if (!open_) output_.request = NextRequest();
+  output_.hints = hints_.TakeOutgoing();
   output_.wake = NextWake();
   return std::exchange(output_, {});
 }
 
 void RowMachine::OnTime() {
   std::erase_if(released_, [this](const auto& entry) { return entry.second <= now_; });
+  hints_.Expire(now_);
   for (auto& [id, session] : sessions_) {
     if (session.is_done) continue;
     LoseIfLate(session);
+    ApplyHints(session);
     if (session.goal != Goal::kRelease && session.due <= now_ && IsForbidden(session)) {
       Refuse(session, {.outcome = Outcome::kNoMajority}, now_ + kRowScanRetry);
     }
@@ -178,10 +200,11 @@ std::optional<RowRequest> RowMachine::NextRequest() {
   if (!is_read_due) return std::nullopt;
   std::vector<uint64_t> readers;
   for (const auto& [id, session] : sessions_) {
-    if (session.write || IsForbidden(session)) continue;
+    if (session.write || IsForbidden(session) || IsYielding(session)) continue;
     readers.push_back(id);
     read.names.push_back(session.grant.name);
   }
+  hints_.OnReadSent(read.names, now_);
   read.checks_members = read.is_scan && !observer_.is_open();
   if (!readers.empty()) next_poll_ = now_ + kRowPollInterval;
   if (read.is_scan) next_scan_ = now_ + kRowScanInterval;
@@ -283,6 +306,7 @@ void RowMachine::OnWaiterRead(Session& session, Instant asked) {
   const bool is_released = released_.contains(row.holder);
   if (const Instant free = observer_.FreeFrom(row.name, grant.ttl, is_released); asked < free) {
     const bool has_holder = row.holder != 0 && !is_released && !observer_.IsOverdue(row);
+    if (has_holder && row.member != self_) hints_.OnHeld(row, now_);
     return Refuse(session,
                   {.outcome = has_holder ? Outcome::kHeld : Outcome::kUnconfirmed,
                    .held_by = row.holder != 0 ? row.member : "",
@@ -379,6 +403,7 @@ void RowMachine::NoteWritten(const RowWrite& write) {
     if (row.holder != 0) output_.changes.push_back({Type::kAcquired, observer_.InfoOf(row, now_)});
   }
   observer_.OnRow(row, now_);
+  if (row.holder == 0) hints_.OnRowFreed(row.name, now_);
   for (auto& [id, session] : sessions_) {
     if (row.holder == 0 && !session.write && session.grant.name == row.name) session.due = now_;
   }

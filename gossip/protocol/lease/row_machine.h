@@ -19,6 +19,7 @@
 
 #include "gossip/base/group_rule.h"
 #include "gossip/base/time.h"
+#include "gossip/protocol/lease/row_hints.h"
 #include "gossip/protocol/lease/row_observer.h"
 #include "gossip/protocol/lease/row_values.h"
 #include "gossip/protocol/lease/values.h"
@@ -32,6 +33,7 @@ class RowMachine {
     std::optional<RowRequest> request;  // run it once, then call OnReply
     std::vector<Result> results;
     std::vector<HolderChange> changes;  // that this host has written
+    std::vector<RowHint> hints;         // send each as a datagram
     Instant wake;
   };
 
@@ -54,6 +56,7 @@ class RowMachine {
   void OnReply(RowReply reply);
   // The answers that a snapshot's `awaits_servers` referred to have arrived.
   void OnServersAnswered();
+  void OnHint(const RowHint& hint);
   Output Run();
 
   // Why this host cannot get a lock. Empty if it can.
@@ -99,6 +102,8 @@ class RowMachine {
   void Report(Session& session, Result result, bool is_last);
   void Refuse(Session& session, Result result, Instant retry);
   bool LoseIfLate(Session& session);
+  void ApplyHints(Session& session) const;
+  bool IsYielding(const Session& session) const;
   std::string DatabaseError() const;
   std::string Outage() const;
 
@@ -118,6 +123,7 @@ class RowMachine {
   const std::string self_;
   Rng rng_;
   RowObserver observer_;
+  RowHints hints_;
   Instant now_;
   std::optional<GroupRule> own_rule_;
   std::map<uint64_t, Session> sessions_;

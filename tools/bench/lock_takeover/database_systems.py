@@ -2,8 +2,10 @@
 
 # mypy: allow-untyped-calls
 
+import concurrent.futures
 import os
 import pathlib
+import random
 import re
 import shlex
 import time
@@ -15,6 +17,7 @@ from lock_systems import HOSTS, SottoLock, System
 
 class DatabaseLock(SottoLock):
     RELEASE_TARGET_S = 1.0
+    HAND_OVER_TARGET_S = 0.1  # for the median
 
     def __init__(self, folder: pathlib.Path) -> None:
         super().__init__(folder)
@@ -30,6 +33,24 @@ class DatabaseLock(SottoLock):
 
     def contender(self, host: int) -> list[str]:
         return self.sotto(host, "lock", "job", "--ttl", "10s", "--", *self.job(host))
+
+    def hand_over_s(self) -> float:
+        """From the release call on one host until a waiter on another has the lock."""
+        def acquire(host: int) -> tuple[str, float]:
+            request = {"name": "hand-over", "ttl_s": 10, "wait_s": 5}
+            handle = self.replicas.call(host, "leases/acquire", request)["handle"]
+            return handle, time.monotonic()
+
+        holder, waiter = random.sample(HOSTS, 2)
+        handle, _ = acquire(holder)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            waiting = pool.submit(acquire, waiter)
+            time.sleep(random.uniform(0.5, 1.1))  # covers each phase of the waiter's poll
+            released = time.monotonic()
+            self.replicas.call(holder, "leases/release", {"handle": handle})
+            handle, acquired = waiting.result()
+        self.replicas.call(waiter, "leases/release", {"handle": handle})
+        return acquired - released
 
     def statement_rates(self, seconds: float) -> tuple[float, float]:
         """Per second, of the holder and of each waiter, from the server's log."""

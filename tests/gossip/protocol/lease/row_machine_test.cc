@@ -2,7 +2,10 @@
 #include "gossip/protocol/lease/row_machine.h"
 
 #include <algorithm>
+#include <map>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "gtest/gtest.h"
 
@@ -221,6 +224,161 @@ TEST(RowMachine, AnOwnRowThatCannotBeFreedIsNotReportedAsHeld) {
     machine.OnReply({.error = is_write ? "hangs" : "", .snapshot = snapshot});
   }
   FAIL() << "no result";
+}
+
+// Hosts that want the lock "job", and a database that answers at once.
+class RowHandOver : public ::testing::Test {
+ protected:
+  struct Host {
+    RowMachine machine;
+    std::optional<Grant> grant{};
+    int reads = 0;
+  };
+
+  RowMachine& Machine(const std::string& name) {
+    Host fresh{RowMachine(name, 0, hosts_.size() + 1)};
+    return hosts_.try_emplace(name, std::move(fresh)).first->second.machine.At(now_);
+  }
+  void Acquire(const std::string& name) {
+    Machine(name).Acquire(1, "job", Duration::Seconds(60), Duration::Seconds(60));
+  }
+  void Release(const std::string& name) {
+    Machine(name).Release(2, std::exchange(hosts_.at(name).grant, std::nullopt).value());
+  }
+  bool Holds(const std::string& name) const { return hosts_.at(name).grant.has_value(); }
+
+  // Each host sends at most one statement in a millisecond.
+  void Run(int millis) {
+    for (int i = 0; i < millis; ++i) {
+      now_ = now_ + Duration::Millis(1);
+      for (auto& [name, host] : hosts_) Step(name, host);
+    }
+  }
+
+  void Step(const std::string& name, Host& host) {
+    const RowMachine::Output output = host.machine.At(now_).Run();
+    for (const Result& result : output.results) {
+      if (result.operation == 1 && result.outcome == Outcome::kOk) host.grant = result.grant;
+    }
+    for (RowHint hint : output.hints) {
+      ++hints_;
+      const std::string to = std::exchange(hint.member, name);
+      if (delivers_hints_) Machine(to).OnHint(hint);
+    }
+    if (!output.request) return;
+    RowReply reply{.snapshot = FreshServerRow(1, false, false)};
+    if (const auto* write = std::get_if<RowWrite>(&*output.request)) {
+      const bool is_grant = write->condition == RowWrite::Condition::kUnchanged;
+      reply.is_applied = !is_grant || write->expected == row_.version;
+      if (reply.is_applied && write->row.name == "job") row_ = write->row;
+    } else {
+      ++host.reads;
+      reply.snapshot.locks["job"] = row_;
+    }
+    host.machine.OnReply(reply);
+  }
+
+  void HoldOnAWhileBWaits() {
+    Acquire("a");
+    Run(10);
+    Acquire("b");
+    Run(10);
+    ASSERT_TRUE(Holds("a"));
+  }
+
+  Instant now_;
+  std::map<std::string, Host> hosts_;
+  Row row_{.version = 2, .name = "job"};
+  int hints_ = 0;
+  bool delivers_hints_ = true;
+};
+
+TEST_F(RowHandOver, AWaiterOnAnotherHostGoesBeforeOneOnTheReleasingHost) {
+  HoldOnAWhileBWaits();
+  Acquire("a");
+  Release("a");
+  Run(5);
+  ASSERT_TRUE(Holds("b"));
+  Run(100);
+  Release("b");
+  Run(5);
+  EXPECT_TRUE(Holds("a"));
+}
+
+TEST_F(RowHandOver, ALockWithoutRemoteWaitersCostsNoHintAndNoDelay) {
+  Machine("b");
+  for (int i = 0; i < 3; ++i) {
+    Acquire("a");
+    Run(5);
+    ASSERT_TRUE(Holds("a"));
+    Release("a");
+  }
+  EXPECT_EQ(hints_, 0);
+}
+
+TEST_F(RowHandOver, AWaiterThatHasGoneDelaysTheReleasingHostOnlyBriefly) {
+  HoldOnAWhileBWaits();
+  Machine("b").Drop(1);
+  const int reads = hosts_.at("b").reads;
+  Release("a");
+  Acquire("a");
+  Run(40);
+  EXPECT_TRUE(Holds("a"));
+  EXPECT_EQ(hosts_.at("b").reads, reads);
+}
+
+TEST_F(RowHandOver, AHintBetweenTwoCallsOfAWaiterCounts) {
+  HoldOnAWhileBWaits();
+  Machine("b").Drop(1);
+  Release("a");
+  Run(5);
+  Acquire("b");
+  Run(5);
+  EXPECT_TRUE(Holds("b"));
+}
+
+TEST_F(RowHandOver, AWaitThatIsAnnouncedAfterTheReleaseIsAnsweredAtOnce) {
+  delivers_hints_ = false;
+  HoldOnAWhileBWaits();
+  const uint64_t holder = row_.holder;
+  Release("a");
+  Run(5);
+  delivers_hints_ = true;
+  Machine("a").OnHint({RowHint::Type::kWaiting, "b", "job", holder});
+  Run(5);
+  EXPECT_TRUE(Holds("b"));
+}
+
+TEST_F(RowHandOver, WithoutHintsTheNextPollFindsTheLockFree) {
+  delivers_hints_ = false;
+  HoldOnAWhileBWaits();
+  Release("a");
+  Run(400);
+  EXPECT_FALSE(Holds("b"));
+  Run(130);
+  EXPECT_TRUE(Holds("b"));
+}
+
+TEST_F(RowHandOver, AFloodOfFalseHintsCausesOneReadAndNoGrant) {
+  HoldOnAWhileBWaits();
+  const int reads = hosts_.at("b").reads;
+  for (int i = 0; i < 400; ++i) {
+    Machine("b").OnHint({RowHint::Type::kFreed, "a", "job"});
+    Run(1);
+  }
+  EXPECT_EQ(hosts_.at("b").reads, reads + 1);
+  EXPECT_FALSE(Holds("b"));
+}
+
+TEST_F(RowHandOver, HintsAboutEverNewHoldersCauseReadsAtALimitedRate) {
+  HoldOnAWhileBWaits();
+  const int reads = hosts_.at("b").reads;
+  for (int i = 0; i < 400; ++i) {
+    row_.holder = ++row_.version;
+    Machine("b").OnHint({RowHint::Type::kFreed, "a", "job"});
+    Run(1);
+  }
+  EXPECT_EQ(hosts_.at("b").reads, reads + 400 / RowHints::kReadInterval.millis());
 }
 
 }  // namespace
