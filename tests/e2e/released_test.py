@@ -69,6 +69,25 @@ class MixedCluster(Fixture):
             lines = cluster.log(node).splitlines()
             self.assertEqual([line for line in lines if not re.search(" info | member_", line)], [])
 
+    def test_render_follows_two_services_of_the_release(self):
+        cluster = self.place(1)
+        cluster.form()
+        self.select([0])  # only the commands, because the daemon is already running
+        template, output = cluster.home(0) / "template", cluster.home(0) / "out"
+        template.write_text("{{#services.a}}{{port}}{{/services.a}}"
+                            "{{#services.b}}{{port}}{{/services.b}}")
+        cluster.run(0, "services", "add", "a", "1")
+        with subprocess.Popen(cluster.cli(0, "render", "--template", template,
+                                          "--to", output)) as render:
+            try:
+                for port in "2", "3":
+                    cluster.run(0, "services", "add", "b", port)
+                    self.expect("the file has both services",
+                                lambda: output.exists() and output.read_text() == f"1{port}")
+            finally:
+                render.kill()
+        self.assertEqual(cluster.run(0, "render", "--template", template), "13")
+
     def test_a_prefix_subscription_has_no_gap_in_either_direction(self):
         cluster = self.place(2, [1])
         cluster.form()
