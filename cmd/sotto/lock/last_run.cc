@@ -105,7 +105,9 @@ absl::Status RecordRun(api::ApiClient client, const ScheduledRun& run) {
   const auto records =
       CallUntil(give_up, client, api::kGetState, {.prefix = prefix}, IsDaemonRestarting);
   if (records.ok()) update.unset = SurplusRunKeys(records->data, key, run.began_unix_ms);
-  return CallUntil(give_up, client, api::kPostState, update, IsDaemonRestarting).status();
+  // A slow read must leave time for the write.
+  const Instant write_end = std::max(give_up, BootNow() + Duration::Seconds(2));
+  return CallUntil(write_end, client, api::kPostState, update, IsDaemonRestarting).status();
 }
 
 }  // namespace sotto::cli
