@@ -204,8 +204,9 @@ void ServerWatch::Ask(Server& server) {
     const MutexLock lock(mutex_);
     const bool had_failed = std::exchange(server.has_failed, answer == Answer::kSilent);
     // One timeout or refused connection does not show that a writable server is down.
-    const bool stays_writable =
-        server.answer == Answer::kOtherWritable && server.has_failed && !had_failed;
+    const bool was_writable =
+        server.answer == Answer::kOtherWritable || server.answer == Answer::kOwn;
+    const bool stays_writable = was_writable && server.has_failed && !had_failed;
     if (!stays_writable) server.answer = answer;
     server.is_asked = false;
     const SqlTime now = SqlTime::clock::now();
