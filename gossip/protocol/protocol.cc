@@ -375,12 +375,13 @@ Standing Protocol::standing() const {
 Instant Protocol::EarliestVerdict() const {
   const Membership& members = router_->members;
   std::optional<Instant> answered;
+  bool has_peer = false;
   for (const auto& member : members.rows()) {
     if (member.get() == &members.own() || !member->listed) continue;
-    if (member->state == MemberState::kLeft) continue;
     answered = std::max(answered.value_or(member->answered), member->answered);
+    has_peer |= member->state != MemberState::kLeft && !member->hidden;
   }
-  if (!answered) return Instant::Never();
+  if (!has_peer) return Instant::Never();
   const ProtocolOptions& options = router_->ctx.options;
   // Members need half the minimum suspicion time for a host that does not respond.
   const Duration suspicion = options.probe_interval * options.suspicion_alpha / 2;

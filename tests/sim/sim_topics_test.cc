@@ -663,6 +663,16 @@ TEST_F(SimLeaveTest, APublisherThatHasReturnedSucceeds) {
   EXPECT_EQ("", Leave());
 }
 
+TEST_F(SimLeaveTest, AnEarlierCrashDoesNotFailTheLastMember) {
+  const auto subscription = Subscribe(1);
+  cluster_.Crash(2);
+  cluster_.RunFor(20s);
+  ASSERT_TRUE(Publish(0, "x").ok());
+  cluster_.Leave(1);
+  cluster_.RunFor(5s);
+  EXPECT_EQ("", Leave());
+}
+
 TEST_F(SimLeaveTest, TheLastMemberSucceeds) {
   cluster_.RunFor(20s);
   for (const uint32_t node : {1u, 2u}) cluster_.Leave(node);
