@@ -199,7 +199,7 @@ std::vector<ConfigFinding> CheckContactNames(
     if (!address.ok() || address->is_ip || has_address(address->host)) continue;
     findings.push_back(
         {FindingLevel::kNote, codes::kContactNotResolved, "gossip.join",
-         absl::StrCat("cannot resolve ", address->host, "; sottod will keep retrying"),
+         absl::StrCat("cannot resolve ", address->host, "; the node will keep retrying"),
          absl::StrCat("getent hosts ", address->host)});
   }
   return findings;

@@ -188,8 +188,7 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
 
 FindingList ListFindings(const AgentStatus& status, const std::vector<HealthNote>& own) {
   FindingList list;
-  for (const HealthNote& note : AttributeToDatabase(status, own))
-    list.push_back(OwnFinding(note, status.node));
+  for (const HealthNote& note : own) list.push_back(OwnFinding(note, status.node));
   for (HealthNote& note : DiagnoseCluster(status))
     MergeClusterNote(std::move(note), status.node, list);
   SplitOwnServices(status.node, list);

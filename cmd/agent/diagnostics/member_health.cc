@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/agent_env.h"
+#include "cmd/agent/diagnostics/database_effects.h"
 #include "cmd/agent/findings/certificates.h"
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/findings/database.h"
@@ -406,6 +407,7 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<Hea
   AddFlapping(status, notes);
   AddTopicDelivery(status, notes);
   AddStore(status, notes);
+  notes = AttributeToDatabase(status, std::move(notes));
   AddCertificates(status, notes);
   AddNotAccepted(status, notes);
   AddRefusals(status, notes);

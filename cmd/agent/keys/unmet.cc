@@ -106,9 +106,9 @@ Unmet StateNotWritten(const std::string& node, const absl::Status& why) {
   const std::string error = ErrorCode(why);
   const bool is_database = error.starts_with("DB_");
   const char* advice = "Free disk space, or fix the permissions";
-  if (is_database) {
-    advice = error == codes::kDbReadOnly ? "Make the database writable" : "Repair the database";
-  }
+  if (is_database) advice = "Repair the database";
+  if (error == codes::kDbReadOnly) advice = "Make the database writable";
+  if (error == codes::kDbFull) advice = "Free disk space for the database";
   return {codes::kStateUnwritable,
           absl::StrCat(node, " cannot store security state: ", why.message(), ". ", advice,
                        ". The node retries every second."),

@@ -656,8 +656,9 @@ absl::Status CheckOwner(const ApiRequest& request) {
   }
   return CodedError(
       absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
-      absl::StrCat("user ", request.peer_uid,
-                   " may not invite or evict hosts: only root and the user that runs sottod may"));
+      absl::StrCat(
+          "user ", request.peer_uid,
+          " may not invite or evict hosts: only root and the user that runs the node may"));
 }
 
 Answer RunHandler(const Binding& binding, const Call& call) {
@@ -775,15 +776,15 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
   const api::Target& target = request.target;
   if (!target.status.ok()) return Problem(target.status);
   if (target.allow.empty())
-    return Problem(404, codes::kApiUnknownCall, "sottod has no such API route");
+    return Problem(404, codes::kApiUnknownCall, "the node has no such API route");
   // The server answers these itself if its backend has leases and topics.
   if (IsLeaseRoute(target.route))
-    return Problem(404, codes::kApiUnknownCall, "sottod has no leases");
+    return Problem(404, codes::kApiUnknownCall, "the node has no leases");
   if (target.route == &api::kPostTopic || IsPublisherRoute(target.route)) {
-    return Problem(404, codes::kApiUnknownCall, "sottod has no topics");
+    return Problem(404, codes::kApiUnknownCall, "the node has no topics");
   }
   if (target.route == &api::kPostResponder) {
-    return Problem(404, codes::kApiUnknownCall, "sottod has no responders");
+    return Problem(404, codes::kApiUnknownCall, "the node has no responders");
   }
   for (const Binding& binding : kBindings) {
     if (binding.route != target.route) continue;

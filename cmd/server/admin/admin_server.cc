@@ -51,7 +51,7 @@ bool IsUndrainRoute(const api::Route* route) {
 
 HttpResponse NoThread() {
   return Problem(503, codes::kApiBusy,
-                 "sottod cannot start another thread: a system limit was reached");
+                 "the node cannot start another thread: a system limit was reached");
 }
 
 HttpResponse TooManySlowCalls() {
@@ -399,7 +399,7 @@ void AdminServer::Impl::Dispatch(Clients& clients, ApiRequest request, Call call
   }
   if (clients.commands >= options_.commands_max) {
     return call->Answer(
-        Problem(503, codes::kApiBusy, "sottod is busy: too many commands are waiting"));
+        Problem(503, codes::kApiBusy, "the node is busy: too many commands are waiting"));
   }
   ++clients.commands;
   RunOn(CommandPoolOf(clients), std::move(request), std::move(call),

@@ -11,7 +11,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/diagnostics/database_effects.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/findings/network.h"
@@ -91,7 +90,7 @@ std::vector<HealthNote> FindHealthNotes(const DaemonSnapshot& snapshot) {
   Notes notes;
   AddHandlers(snapshot, notes);
   AddDuplicateAddresses(snapshot, notes);
-  return AttributeToDatabase(snapshot, DiagnoseAgent(snapshot, std::move(notes)));
+  return DiagnoseAgent(snapshot, std::move(notes));
 }
 
 std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertised,

@@ -482,7 +482,7 @@ absl::Status ServiceRegistry::SaveWithTimeout() {
   const std::lock_guard lock(mutex_);
   save_status_ = CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
                             is_posted ? "the disk did not complete the write in time"
-                                      : "sottod cannot start a thread for the write");
+                                      : "the node cannot start a thread for the write");
   UpdateSummary();  // the next successful save clears the finding, and Tick starts one
   return save_status_;
 }

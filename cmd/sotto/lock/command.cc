@@ -6,6 +6,7 @@
 #include <boost/json/value.hpp>
 #include <cmath>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -110,7 +111,20 @@ std::string StateMessage(const api::LeaseOverview& overview) {
   return "No majority of the voters is available. See `sotto explain LOCK_NO_MAJORITY`.";
 }
 
-ListView HeldLocksView(const api::LeaseOverview& overview) {
+// A holder that has crashed keeps its lock until the lease expires.
+std::set<std::string> DeadHolders(const Context& context, const api::LeaseOverview& overview) {
+  const auto client = context.Client();
+  if (!client.ok() || overview.leases.empty() || !context.prints_table()) return {};
+  const auto members = client->Call(api::kGetMembers, {.all = true});
+  if (!members.ok()) return {};
+  std::set<std::string> names;
+  for (const api::Member& member : members->data) {
+    if (member.state == "dead") names.insert(member.name);
+  }
+  return names;
+}
+
+ListView HeldLocksView(const Context& context, const api::LeaseOverview& overview) {
   using Row = api::HeldLease;
   const std::vector<Row>& rows = overview.leases;
   ListView view;
@@ -125,11 +139,18 @@ ListView HeldLocksView(const api::LeaseOverview& overview) {
                                  })},
                  {"AGE", Cells(rows, [](const Row& row) { return absl::StrCat(row.age_s, "s"); }),
                   Cells(rows, &Row::age_s)}};
+  view.notes = [&rows,
+                dead = DeadHolders(context, overview)](size_t row) -> std::vector<std::string> {
+    if (!dead.contains(rows[row].member)) return {};
+    return {absl::StrCat(rows[row].member,
+                         " is listed as dead. Without a renewal, its lease expires in ",
+                         std::ceil(rows[row].remaining_s), "s.")};
+  };
   view.empty = overview.state == "ok" ? "No lock is held." : "No lock is known to be held.";
   return view;
 }
 
-ListView LockVotersView(const api::LeaseOverview& overview) {
+ListView LockVotersView(const Context& /*context*/, const api::LeaseOverview& overview) {
   using Row = api::LeaseVoter;
   const std::vector<Row>& rows = overview.voters;
   ListView view;
@@ -149,7 +170,7 @@ ListView LockVotersView(const api::LeaseOverview& overview) {
 
 // `part` is "leases" or "voters". JSON output has both.
 absl::StatusOr<int> ListLocks(Context& context, const char* part,
-                              ListView (*view_of)(const api::LeaseOverview&)) {
+                              ListView (*view_of)(const Context&, const api::LeaseOverview&)) {
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   SOTTO_ASSIGN_OR_RETURN(auto response, client.Call(api::kGetLeases));
   if (context.format() != Format::kJson) {
@@ -157,7 +178,7 @@ absl::StatusOr<int> ListLocks(Context& context, const char* part,
     response.json.as_object()["data"] = std::move(rows);
   }
   const std::string& state = response.data.state;
-  const int exit = PrintList(context, response.json, view_of(response.data));
+  const int exit = PrintList(context, response.json, view_of(context, response.data));
   if (state != "ok") context.Note(StateMessage(response.data));
   if (const auto& names = response.data.without_setting; !names.empty()) {
     context.Note("Locks still work, but these members lack locks.granted_by = \"database\": " +

@@ -62,6 +62,13 @@ TEST_F(WordingTest, ALiveMemberHasNoEmptyOrZeroRoundTrip) {
   EXPECT_THAT(Output({"members"}), ContainsRegex("\nb .* <0.1ms .*\nc .* unmeasured "));
 }
 
+TEST_F(WordingTest, LockLsSaysThatAHolderIsDead) {
+  Serve("/v1/leases", "leases", R"({"state":"ok","leases":[
+      {"name":"job","member":"b","confirmed":true,"remaining_s":6.5}]})");
+  Serve("/v1/members?all=1", "members", R"([{"name":"b","state":"dead"}])");
+  EXPECT_THAT(Output({"lock", "ls"}), ContainsRegex("\n  b is listed as dead.* expires in 7s"));
+}
+
 TEST_F(WordingTest, VersionDoesNotCallAnEmbeddedNodeSottod) {
   Serve("/v1/version", "version", R"({"version":"9.9.9"})");
   ServeStatus(R"("embedded":true)");
