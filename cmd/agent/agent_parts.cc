@@ -35,6 +35,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
+#include "store/files/first_start.h"
 #include "store/files/pending_writes.h"
 #include "store/files/state_directory.h"
 #include "store/tables/lease_rows.h"
@@ -197,7 +198,7 @@ absl::Status MakeLeases(AgentParts& parts) {
 
 // The node binds its sockets, but does nothing until its loop is released.
 absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOptions&)>& configure,
-                        AgentParts& parts) {
+                        FirstStart& first_start, AgentParts& parts) {
   const AgentConfig& config = parts.config;
   NodeOptions options;
   options.bind = config.gossip.bind;
@@ -214,6 +215,9 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.state = parts.document->Load(parts.log);
   options.persist_state = std::bind_front(&DocumentFile::Save, parts.document.get());
   if (configure) configure(options);
+  // Written here, the file costs no second inventory. KnownHosts repeats a failed write.
+  if (FirstStart::IsRunning()) parts.peers->Save().IgnoreError();
+  SOTTO_RETURN_IF_ERROR(first_start.Finish(parts.boot_number));
   options.cluster = config.node.cluster;
   options.name = config.node.name;
   options.tls = ToMaterial(parts.tls->files());
@@ -453,9 +457,10 @@ absl::Status AgentParts::Start(const AgentHost& host,
                       "locks.granted_by = \"database\" needs PostgreSQL or MySQL in store.url, "
                       "because the nodes do not share an SQLite file");
   }
+  FirstStart first_start(config.node.state_dir);
   SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, Open(host.accept_rollback));
   join_server = std::make_shared<JoinServer>(admissions.get(), log);
-  SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, *this));
+  SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, first_start, *this));
   if (host.io == nullptr) timer_loop = std::make_unique<PausedLoop>("sotto-agent");
   boost::asio::io_context& timers = host.io != nullptr ? *host.io : timer_loop->io();
   SOTTO_RETURN_IF_ERROR(Connect());

@@ -6,6 +6,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
+#include "store/files/first_start.h"
 
 namespace sotto {
 namespace {
@@ -85,7 +86,7 @@ absl::StatusOr<std::list<RecoverableFile>> CheckStateFiles(const NodeState& stat
   if (IsDamaged(directory, StateFile::kInventory)) {
     LogLoss(log, LossText(directory, StateFile::kInventory));
   }
-  SOTTO_RETURN_IF_ERROR(directory.TakeInventory(state.boot_number()));
+  if (!FirstStart::IsRunning()) SOTTO_RETURN_IF_ERROR(directory.TakeInventory(state.boot_number()));
   for (const StateFileInfo& info : AllStateFiles()) {
     if (info.loss == Loss::kRefuse && directory.HasLost(info.file)) {
       return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,

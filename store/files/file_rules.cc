@@ -17,6 +17,7 @@
 #include "gossip/base/descriptor.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_judge.h"
+#include "store/files/first_start.h"
 #include "store/files/pending_writes.h"
 #include "store/files/secret_walk.h"
 
@@ -141,6 +142,7 @@ absl::Status WriteWhole(const std::string& path, std::string_view bytes, mode_t 
                       absl::StrCat(path, ": the file already exists"));
   }
   if (error != 0) return WriteError(path, error);
+  if (FirstStart::SharesFlush(path)) return absl::OkStatus();
   // Without this the rename itself may be lost with the power.
   if (fsync(folder.get()) != 0) return WriteError(path, errno);
   return absl::OkStatus();

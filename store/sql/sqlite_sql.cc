@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -23,6 +24,8 @@ using internal::DbError;
 constexpr int kSqliteBytesMax = 1 << 20;
 // A look at the clock each so many steps of SQLite's machine.
 constexpr int kStepsBetweenLooks = 10'000;
+// For this time after it has created a table, a connection postpones its optional checkpoints.
+constexpr std::chrono::seconds kTableFillTime{10};
 
 using Statement = std::unique_ptr<sqlite3_stmt, decltype(&sqlite3_finalize)>;
 using Handle = std::unique_ptr<sqlite3, decltype(&sqlite3_close_v2)>;
@@ -113,6 +116,8 @@ class SqliteConnection : public SqlConnection {
   SqliteConnection(const std::string& path, Handle db, FileId file)
       : path_(path), file_(file), db_(std::move(db)) {
     sqlite3_progress_handler(db_.get(), kStepsBetweenLooks, &SqliteConnection::IsLate, this);
+    sqlite3_set_authorizer(db_.get(), &SqliteConnection::NoteAction, this);
+    sqlite3_update_hook(db_.get(), &SqliteConnection::NoteRowChange, this);
   }
 
   // Settings that do not last in the file.
@@ -181,10 +186,38 @@ class SqliteConnection : public SqlConnection {
  private:
   // The write-ahead log keeps earlier versions of each page, including destroyed keys. Another
   // connection can block the truncation. The end of the next transaction then tries again.
+  //
+  // A first start fills its new tables in several transactions, and a truncation costs three
+  // flushes. They share a later one if they leave no old key. A commit is durable without it.
   void TruncateLog() {
     const int changes = sqlite3_total_changes(db_.get());
     if (changes == changes_at_truncation_) return;
-    if (TruncateLogUnderWriteLock(db_.get()) == SQLITE_OK) changes_at_truncation_ = changes;
+    if (!may_log_old_key_ && std::chrono::steady_clock::now() < fills_tables_until_) return;
+    if (TruncateLogUnderWriteLock(db_.get()) != SQLITE_OK) return;
+    changes_at_truncation_ = changes;
+    may_log_old_key_ = false;
+  }
+
+  // SQLite calls this for each action of a statement that it compiles, including those of triggers.
+  static int NoteAction(void* connection, int action, const char* table, const char*, const char*,
+                        const char*) {
+    auto& self = *static_cast<SqliteConnection*>(connection);
+    if (action == SQLITE_CREATE_TABLE) {
+      self.fills_tables_until_ = std::chrono::steady_clock::now() + kTableFillTime;
+    } else if (action == SQLITE_DELETE) {
+      self.may_log_old_key_ = true;
+    } else if (action == SQLITE_INSERT || action == SQLITE_UPDATE) {
+      // Another program may have defined Systems so that NoteRowChange misses a replaced row.
+      self.may_log_old_key_ |= sqlite3_stricmp(table, "Systems") == 0;
+    }
+    return SQLITE_OK;
+  }
+
+  // Only its execution shows whether an upsert changes a row.
+  static void NoteRowChange(void* connection, int action, const char* /*database*/,
+                            const char* table, sqlite3_int64 /*row*/) {
+    if (action == SQLITE_INSERT || sqlite3_stricmp(table, "ClusterMembers") == 0) return;
+    static_cast<SqliteConnection*>(connection)->may_log_old_key_ = true;
   }
 
   static int IsLate(void* self) {
@@ -238,6 +271,8 @@ class SqliteConnection : public SqlConnection {
   const FileId file_;
   SqlTime deadline_ = SqlTime::max();
   int changes_at_truncation_ = 0;
+  bool may_log_old_key_ = false;  // a statement since that truncation can have replaced a key
+  SqlTime fills_tables_until_;
   Handle db_;
 };
 

@@ -15,9 +15,11 @@
 
 #include "gossip/base/coded_error.h"
 #include "store/open_store.h"
+#include "store/sql/database.h"
 #include "tests/store/fault_vfs.h"
 #include "tests/support/other_user.h"
 #include "tests/support/raw_sqlite.h"
+#include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 
@@ -84,6 +86,25 @@ TEST(SqliteSystemsTable, LeavesNoReplacedValueInItsFiles) {
   reader.Run("COMMIT");
   EXPECT_THAT((*table)->Get("a"), IsOkAndHolds(Eq("3")));
   EXPECT_FALSE(files_have("the second key"));
+}
+
+TEST(SqliteDatabase, AChangeOfAKeyTruncatesTheLogEvenInANewTable) {
+  for (const char* change : {"UPDATE ClusterKeys SET Value = 'none'", "DELETE FROM ClusterKeys",
+                             "INSERT INTO ClusterKeys VALUES (1, 'none') "
+                             "ON CONFLICT (Id) DO UPDATE SET Value = 'none'"}) {
+    const TempDir dir;
+    const auto database = OpenDatabase("sqlite:" + dir.File("s.db"), kCreate).value();
+    const auto run = [&](const char* sql) {
+      return database->Transact(SqlMode::kLocked, [sql](SqlTransaction& transaction) {
+        return transaction.Run(sql).status();
+      });
+    };
+    SOTTO_ASSERT_OK(run("CREATE TABLE ClusterKeys (Id INTEGER PRIMARY KEY, Value TEXT)"));
+    SOTTO_ASSERT_OK(run("INSERT INTO ClusterKeys VALUES (1, 'the old key')"));
+    SOTTO_ASSERT_OK(run(change));
+    EXPECT_EQ(std::filesystem::file_size(dir.File("s.db-wal")), 0u) << change;
+    EXPECT_THAT(ReadFile(dir.File("s.db")), testing::Not(testing::HasSubstr("the old key")));
+  }
 }
 
 // Such a checkpoint can corrupt the database with SQLite before 3.51.3.
