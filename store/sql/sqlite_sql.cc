@@ -188,7 +188,8 @@ class SqliteConnection : public SqlConnection {
   // connection can block the truncation. The end of the next transaction then tries again.
   //
   // A first start fills its new tables in several transactions, and a truncation costs three
-  // flushes. They share a later one if they leave no old key. A commit is durable without it.
+  // flushes. So for 10 s after a table's creation, only a transaction that may have replaced a key
+  // truncates the log. A commit is durable without the truncation.
   void TruncateLog() {
     const int changes = sqlite3_total_changes(db_.get());
     if (changes == changes_at_truncation_) return;
@@ -207,7 +208,8 @@ class SqliteConnection : public SqlConnection {
     } else if (action == SQLITE_DELETE) {
       self.may_log_old_key_ = true;
     } else if (action == SQLITE_INSERT || action == SQLITE_UPDATE) {
-      // Another program may have defined Systems so that NoteRowChange misses a replaced row.
+      // The update hook misses ON CONFLICT REPLACE and WITHOUT ROWID tables, which another
+      // program's Systems table may use.
       self.may_log_old_key_ |= sqlite3_stricmp(table, "Systems") == 0;
     }
     return SQLITE_OK;
