@@ -17,6 +17,8 @@ namespace {
 constexpr int kPingsPerPacket = 16;
 constexpr int kRelaysPerPacket = 4;
 constexpr int kWantsPerPacket = 4;
+constexpr int kEventOffersPerPacket = 1;
+constexpr int kEventRequestsPerPacket = 1;
 
 const ProtocolOptions& Validated(const ProtocolOptions& options) {
   SOTTO_CHECK(!options.Validate());
@@ -272,6 +274,7 @@ void ProtocolRouter::OnPacket(const Source& from, const Packet& packet) {
 
 void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& messages) {
   int pings = kPingsPerPacket, relays = kRelaysPerPacket, wants = kWantsPerPacket;
+  int event_offers = kEventOffersPerPacket, event_requests = kEventRequestsPerPacket;
   const auto spend = [this](int& left) {
     if (left == 0) ++ctx.counters.ignored;
     return left > 0 && left-- > 0;
@@ -298,6 +301,10 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
       if (spend(wants)) gossip.OnWantOwner(from, want->name);
     } else if (const auto* datagram = std::get_if<AppDatagram>(&message)) {
       gossip.OnDatagram(from, *datagram);
+    } else if (std::holds_alternative<EventOffer>(message)) {
+      if (spend(event_offers)) events.OnMessage(from, message);
+    } else if (std::holds_alternative<WantEvents>(message)) {
+      if (spend(event_requests)) events.OnMessage(from, message);
     } else {
       OfferToExtensions([&](Extension& e) { return e.OnMessage(from, message); });
     }

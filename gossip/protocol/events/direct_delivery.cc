@@ -17,11 +17,14 @@ constexpr size_t kDirectMembersMax = 256;
 constexpr int kDirectCopiesMax = 4;
 // Limits the receipts that a burst of events can put into the sender's socket buffer.
 constexpr size_t kUnacknowledgedCopiesMax = 512;
-// Together these take a third of a default packet.
+// 48 ids take a third of a default packet.
 constexpr size_t kOfferedEventsMax = 48;
 constexpr int kOfferedProbeIntervals = 2;
 // Per member. A reply is much larger than its request.
 constexpr RateLimit kEventRepairs = RateLimit::PerSecond(kOfferedEventsMax, 16);
+// After this time only the digest sync repairs an event. Otherwise a member that returns and relays
+// the events it missed would make every holder gossip them.
+constexpr Duration kRepairedAfterOffers = Duration::Seconds(13);
 
 }  // namespace
 
@@ -144,8 +147,8 @@ void DirectDelivery::Remember(const Statement& event) {
 // Members that hold the event must relay it too, or a fallback would end at the sender's targets.
 void DirectDelivery::GossipOnce(const StatementRef& event) {
   const auto recent = std::ranges::find(recent_, PrefixOf(event->hash), &Recent::id);
-  if (recent == recent_.end() || std::exchange(recent->is_gossiped, true)) return;
-  host_.Broadcast(event);
+  if (recent == recent_.end() || host_.now() >= OfferEnd(*recent) + kRepairedAfterOffers) return;
+  if (!std::exchange(recent->is_gossiped, true)) host_.Broadcast(event);
 }
 
 bool DirectDelivery::OnMessage(MemberEntry& from, const Message& message) {
@@ -207,8 +210,14 @@ void DirectDelivery::OnOffer(MemberEntry& from, const EventOffer& offer) {
 
 // The reply may be lost, and other members may lack the event too. Gossip covers both.
 void DirectDelivery::OnRequest(MemberEntry& from, const WantEvents& request) {
+  if (request.ids.size() > kOfferedEventsMax) {
+    ++host_.counters().ignored;
+    return;
+  }
   for (const StatementRef& event : store_.Find(request.ids)) {
-    if (std::ranges::count(recent_, PrefixOf(event->hash), &Recent::id) == 0) continue;
+    const auto recent = std::ranges::find(recent_, PrefixOf(event->hash), &Recent::id);
+    if (recent == recent_.end() || host_.now() >= OfferEnd(*recent) + kRepairedAfterOffers)
+      continue;
     GossipOnce(event);
     if (from.limits.Edit().event_repairs.Take(host_.now(), kEventRepairs)) host_.Send(from, event);
   }

@@ -233,5 +233,43 @@ TEST_F(DirectEventsTest, ARequestGetsALimitedReplyAndStartsGossip) {
   EXPECT_GT(TimesGossiped(event), 0u);
 }
 
+TEST_F(DirectEventsTest, ALateDuplicateOrRequestStartsNoGossip) {
+  const StatementRef old = EventFromA(1), recent = EventFromA(2);
+  ReceiveCopy(old);
+  d_.RunFor(Duration::Seconds(1));
+  ReceiveCopy(recent);
+  d_.RunFor(Duration::Seconds(15));
+  for (const StatementRef& event : {old, recent}) {
+    d_.Tell("b", event);
+    d_.Receive("b", {{WantEvents{{Id(event)}}}, {}});
+  }
+  EXPECT_EQ(TimesGossiped(old), 0u);
+  EXPECT_GT(TimesGossiped(recent), 1u);
+}
+
+TEST_F(DirectEventsTest, ARequestLongerThanAnOfferIsIgnored) {
+  const StatementRef event = EventFromA();
+  ReceiveCopy(event);
+  WantEvents request{std::vector<uint64_t>(49, 7)};
+  request.ids.front() = Id(event);
+  d_.Receive("b", {{request}, {}});
+  EXPECT_EQ(TimesGossiped(event), 0u);
+  request.ids.pop_back();
+  d_.Receive("b", {{request}, {}});
+  EXPECT_GT(TimesGossiped(event), 0u);
+}
+
+TEST_F(DirectEventsTest, OnlyAPacketsFirstOfferAndFirstRequestCount) {
+  const StatementRef first = EventFromA(1), second = EventFromA(2);
+  ReceiveCopy(first);
+  ReceiveCopy(second);
+  d_.Receive(
+      "b",
+      {{EventOffer{{7}}, EventOffer{{8}}, WantEvents{{Id(first)}}, WantEvents{{Id(second)}}}, {}});
+  EXPECT_EQ(d_.SentMessages<WantEvents>(), 1u);
+  EXPECT_GT(TimesGossiped(first), 0u);
+  EXPECT_EQ(TimesGossiped(second), 0u);
+}
+
 }  // namespace
 }  // namespace sotto
