@@ -1,6 +1,7 @@
 #include "cmd/sottod/dns/zone_source.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -71,16 +72,25 @@ class ZoneCache {
     if (before == nullptr || before->stale()->is_cut_off != state_->stale()->is_cut_off) {
       services_.clear();
       shared_names_.clear();
-      has_all_services_ = false;
+      ListUnbuilt();
       members_zone_ = nullptr;
       empty_ = Build({});
       return;
     }
     for (const std::string& service : state_->ServicesChangedSince(*before)) Drop(service);
+    if (unbuilt_.size() > unbuilt_max_) ListUnbuilt();
+  }
+
+  // Also forgets removed services, whose names would otherwise accumulate. Its cost is spread over
+  // at least as many changes as there are services.
+  void ListUnbuilt() {
+    unbuilt_ = state_->ServicesChangedSince(ClusterState());
+    unbuilt_max_ = 2 * unbuilt_.size();
+    for (const auto& [service, zone] : services_) unbuilt_.erase(service);
   }
 
   void Drop(const std::string& service) {
-    has_all_services_ = false;
+    unbuilt_.insert(service);
     const auto dropped = services_.extract(service);
     if (dropped.empty()) return;
     for (const Labels& name : dropped.mapped()->SharedNames()) {
@@ -98,7 +108,7 @@ class ZoneCache {
   // Returns null if the service has no instance.
   ZoneRef OfService(const std::string& service) {
     if (const auto found = services_.find(service); found != services_.end()) return found->second;
-    if (has_all_services_) return nullptr;
+    if (unbuilt_.erase(service) == 0) return nullptr;
     const std::vector<ZoneInstance> instances = ZoneInstancesOf(*state_, service);
     if (instances.empty()) return nullptr;
     const ZoneRef zone = Build(instances);
@@ -122,12 +132,11 @@ class ZoneCache {
     if (const auto found = shared_names_.find(name); found != shared_names_.end()) {
       return *found->second.begin();
     }
-    if (has_all_services_) return empty_;
-    for (const std::string& service : state_->ServicesChangedSince(ClusterState())) {
+    while (!unbuilt_.empty()) {
+      const std::string service = *unbuilt_.begin();  // a copy, because OfService erases it
       ZoneRef zone = OfService(service);
       if (shared_names_.contains(name)) return zone;
     }
-    has_all_services_ = true;
     return empty_;
   }
 
@@ -136,7 +145,8 @@ class ZoneCache {
   ClusterStateRef state_;
   ZoneRef empty_;
   std::map<std::string, ZoneRef> services_;  // by the name in lower case
-  bool has_all_services_ = false;
+  std::set<std::string> unbuilt_;            // all other services, and some removed ones
+  size_t unbuilt_max_ = 0;
   std::map<Labels, std::set<ZoneRef>> shared_names_;  // the zones of services_ that have each name
   std::shared_ptr<const NodeView> view_;
   std::vector<ZoneMember> members_;  // from view_

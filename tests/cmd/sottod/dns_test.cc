@@ -245,6 +245,25 @@ TEST(DnsZones, AChangeKeepsTheZonesAndRepliesOfOtherServices) {
   EXPECT_NE(first_address(), first) << "a new reply would restart the rotation";
 }
 
+TEST(DnsZones, ASharedNameFollowsServicesThatNobodyQueried) {
+  ClusterStateRef state = std::make_shared<ClusterState>();
+  const ZoneSource source = FollowState([&state] { return state; }, "");
+  const auto exists = [&source](const Labels& name) { return source(name)->Find(name) != nullptr; };
+  const auto address = [](int host) { return Labels{absl::StrCat("0a0000", host), "addr"}; };
+  for (int host = 10; host < 100; ++host) {
+    // Each step replaces a service with one of another name. `host` is read as hexadecimal.
+    const std::string ip = absl::StrCat("10.0.0.", host / 10 * 16 + host % 10);
+    const auto entries = std::make_shared<const StateEntries>(*ApplyStateUpdate(
+        {},
+        {.offer = {{"web", "web", "10.0.0.1", 80}, {absl::StrCat("job", host), "job", ip, 80}}}));
+    state = state->With({{"a", StateDocument{"a", 1, entries, true}}}, true);
+    ASSERT_TRUE(exists({"web"}));
+    if (host % 10 > 1) continue;  // so that the names of removed services accumulate
+    EXPECT_TRUE(exists(address(host))) << host;
+    EXPECT_FALSE(exists(address(host - 1))) << host;
+  }
+}
+
 Zone WholeZone(const ClusterState& state, const NodeView& view) {
   std::vector<ZoneInstance> instances;
   const auto all = state.Instances("", InstanceFilter::kAll);
