@@ -17,14 +17,25 @@ TEST(EventDelivery, DirectCopiesMissNoMoreThanGossip) {
   EventTrials gossip(EventDesign::kGossip, kTrialMembers, /*seed=*/1);
   EventTrials direct(EventDesign::kDirect, kTrialMembers, /*seed=*/1);
   for (const EventFault fault : kEventFaults) {
+    if (fault == EventFault::kNoUdp) continue;  // often over 5 s in both designs; see the next test
     for (const int loss : {0, 10, 30}) {
       SCOPED_TRACE(std::string(ToString(fault)) + " at " + std::to_string(loss) + " % loss");
-      size_t allowed = gossip.Run(fault, loss, kTrials).missing;
-      // In both designs, only an unrelated sync reaches a member without UDP in time.
-      if (fault == EventFault::kNoUdp) allowed = std::max<size_t>(allowed, kTrials);
+      const size_t allowed = gossip.Run(fault, loss, kTrials).missing;
       EXPECT_LE(direct.Run(fault, loss, kTrials).missing, allowed);
       ASSERT_EQ(direct.failure() + gossip.failure(), "");
     }
+  }
+}
+
+TEST(EventDelivery, ASyncReachesAMemberWithoutUdpWithinThirtySeconds) {
+  EventTrials direct(EventDesign::kDirect, kTrialMembers, /*seed=*/1, Duration::Seconds(30));
+  for (const int loss : {0, 10, 30}) {
+    SCOPED_TRACE(std::to_string(loss) + " % loss");
+    const EventFigures figures = direct.Run(EventFault::kNoUdp, loss, kTrials);
+    ASSERT_EQ(direct.failure(), "");
+    EXPECT_EQ(figures.missing, 0u);
+    const auto is_late = [](Duration delay) { return delay > Duration::Seconds(5); };
+    EXPECT_LE(std::ranges::count_if(figures.delays, is_late), kTrials) << "only that member waits";
   }
 }
 

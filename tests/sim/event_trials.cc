@@ -7,7 +7,6 @@
 namespace sotto::sim {
 namespace {
 
-constexpr Duration kObserved = Duration::Seconds(5);
 constexpr Duration kRecoveryMax = Duration::Minutes(15);
 // These members are the others' contacts, so no fault is theirs.
 constexpr uint32_t kContacts = 3;
@@ -24,8 +23,8 @@ Duration EventFigures::Delay(size_t per_mille) const {
   return delays.empty() ? Duration() : delays[(delays.size() - 1) * per_mille / 1'000];
 }
 
-EventTrials::EventTrials(EventDesign design, uint32_t members, uint64_t seed)
-    : world_({.scenario = "event_trials", .seed = seed, .nodes = members}) {
+EventTrials::EventTrials(EventDesign design, uint32_t members, uint64_t seed, Duration observed)
+    : world_({.scenario = "event_trials", .seed = seed, .nodes = members}), observed_(observed) {
   if (design == EventDesign::kGossip) world_.DisableDirectEvents(0);
   for (uint32_t node = 0; node < members; ++node) {
     world_.Start(node);
@@ -102,7 +101,7 @@ void EventTrials::Observe(const std::string& event, uint32_t sender, EventFigure
     world_.Expect(reached.insert(node).second, "a member gets an event once");
     figures.delays.push_back(world_.now() - sent);
   });
-  world_.RunFor(kObserved);
+  world_.RunFor(observed_);
   world_.WatchSaid(nullptr);
   figures.missing += world_.size() - 1 - reached.size();
 }

@@ -37,14 +37,16 @@ struct EventFigures {
   // The delay within which this share of `delays` lies, or zero if there is none.
   Duration Delay(size_t per_mille) const;
 
-  std::vector<Duration> delays;  // of the deliveries within 5 s, sorted
-  size_t missing = 0;            // deliveries that had not happened after 5 s
-  uint64_t statement_bytes = 0;  // in datagrams during those 5 s; also membership statements
+  std::vector<Duration> delays;  // of the deliveries within the observed time, sorted
+  size_t missing = 0;            // deliveries that had not happened by its end
+  uint64_t statement_bytes = 0;  // in datagrams during that time; also membership statements
 };
 
 class EventTrials {
  public:
-  EventTrials(EventDesign design, uint32_t members, uint64_t seed);
+  // Each trial watches its event for the time `observed`.
+  EventTrials(EventDesign design, uint32_t members, uint64_t seed,
+              Duration observed = Duration::Seconds(5));
 
   // Sends `trials` events from random members. The cluster recovers after each.
   EventFigures Run(EventFault fault, int loss_percent, int trials);
@@ -59,6 +61,7 @@ class EventTrials {
   void Recover();
 
   World world_;
+  const Duration observed_;
   int events_ = 0;
 };
 
