@@ -103,7 +103,7 @@ constexpr FieldDescription kFieldDescriptions[] = {
      "The removed keys, or all keys of a member that died or left."},
     {TypeOf<ServicesRequest>, "name", "Return only this service."},
     {TypeOf<ServicesRequest>, "names",
-     "Return only these services, and that of `name`. Separate them with commas."},
+     "Return only these services, separated by commas. `name` adds one more."},
     {TypeOf<ServicesRequest>, "all", "Also return the instances that are not served."},
     {TypeOf<ServicesRequest>, "tag", "Return only instances with this tag."},
     {TypeOf<Instance>, "service", "The service's name."},
