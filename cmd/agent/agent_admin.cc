@@ -85,8 +85,10 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, AgentStatus* out) 
   std::vector<HealthNote> notes;
   if (parts.discovery != nullptr && out->store.ok) {
     const absl::Status status = parts.discovery->Report();
-    if (!status.ok()) notes.push_back(DiscoveryNote(status, parts.config));
-    out->wrapped_errors[codes::kDiscoveryFailed] = ErrorCode(status);
+    if (!status.ok()) {
+      notes.push_back(DiscoveryNote(status, parts.config));
+      notes.back().error = ErrorCode(status);
+    }
     const std::vector<std::string> addresses = parts.discovery->UnreachableReplicas();
     if (!addresses.empty()) notes.push_back(UnreachedNote(addresses, *parts.env->View()));
   }
@@ -95,7 +97,6 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, AgentStatus* out) 
     for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
   }
   for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
-  out->wrapped_errors[codes::kCaRotationFailed] = parts.ca->ProblemCode();
   parts.hosts->AddNotes(parts.config.gossip.protocol.show_dead, &notes);
   parts.document->AddNotes(&notes);
   if (parts.stale != nullptr) AddStaleNote(*parts.node->State(), &notes);

@@ -69,8 +69,6 @@ struct AgentStatus {
   std::set<std::string> ephemeral;  // filled only while a voter has failed
   std::set<KeyId> former_keys;
   NodePolicy policy{};
-  // By a note's code, the code of the error that the note passes on.
-  std::map<std::string, std::string> wrapped_errors;
   int setup = 0;  // bits of NodeSetup. An agent counts as embedded; sottod clears that bit.
 };
 

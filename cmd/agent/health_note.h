@@ -17,6 +17,7 @@ struct HealthNote {
   std::string text;                       // for people; the wording can change
   std::vector<std::string> members = {};  // the members that it is about, if they are known
   std::string subject = {};               // the lock or service that it is about, if any
+  std::string error = {};                 // the code of the error that it passes on, if any
 };
 
 // One line of the list that `sotto status` shows for the whole cluster.
@@ -27,7 +28,6 @@ struct HealthFinding : HealthNote {
   std::string cause = {};    // the code of the finding that it follows from, if any
   std::string remedy = {};   // for people; empty if only the cause needs a repair
   std::string command = {};  // the shell command that `remedy` introduces
-  std::string error = {};    // the code of the error that it passes on, whose advice then applies
 };
 
 }  // namespace sotto

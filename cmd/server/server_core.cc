@@ -337,9 +337,7 @@ void ServerCore::Tick() {
                    {{"health", health}}};
   if (!notes.empty() && notes.front().level != NoteLevel::kNote) {
     record.fields.emplace_back("code", notes.front().code);
-    const auto error = snapshot.wrapped_errors.find(notes.front().code);
-    if (error != snapshot.wrapped_errors.end() && !error->second.empty())
-      record.fields.emplace_back("reason", error->second);
+    if (!notes.front().error.empty()) record.fields.emplace_back("reason", notes.front().error);
     record.fields.emplace_back("message", notes.front().text);
   }
   log_->Write(record);

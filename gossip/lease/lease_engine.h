@@ -31,6 +31,7 @@ class LeaseEngine {
     bool is_database = false;
     std::string problem{};         // why this node cannot get a lock from it
     bool is_planned_wait = false;  // that problem ends by itself
+    std::string error_code{};      // if that problem is a failed request, the code of its error
     std::vector<lease::HeldLease> held{};
     // Live members without locks.granted_by. Empty while there is a problem.
     std::vector<std::string> without_setting{};

@@ -523,6 +523,8 @@ class SurfacesTest(unittest.TestCase):
         self.assertEqual(listing.returncode, 3)
         self.assertIn("Locks are unavailable", listing.stderr)
         wait_for("a finding", lambda: "LOCK_NO_MAJORITY" in self.sotto(0, "status").stdout)
+        wait_for("the database as its cause", lambda: re.search(
+            r'code="LOCK_NO_MAJORITY".*cause="DB_', self.replicas.metrics(0)))
         self.assertEqual(self.sotto(0, "wait", "--ready", "--timeout", "5s").returncode, 0)
 
     def test_a_release_names_the_database_if_it_hangs(self):

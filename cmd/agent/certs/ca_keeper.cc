@@ -221,11 +221,6 @@ std::vector<HealthNote> CaKeeper::Notes() const {
   return CaNotes(status_);
 }
 
-std::string CaKeeper::ProblemCode() const {
-  const MutexLock lock(mutex_);
-  return ErrorCode(status_.problem);
-}
-
 absl::Status CaKeeper::CheckNotExpired() const {
   const absl::StatusOr<Issuer> issuer = context_.OpenIssuer();
   if (!issuer.ok() || issuer->credentials()->certificate()->not_after_unix_s() > env_.UnixS()) {

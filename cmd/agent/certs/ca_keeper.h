@@ -39,7 +39,6 @@ class CaKeeper final : public CaAdmin, public Reconciler {
 
   // Does not block.
   std::vector<HealthNote> Notes() const;
-  std::string ProblemCode() const;  // of the error in CA_ROTATION_FAILED
   // CA_EXPIRED if this issuer's CA can no longer sign.
   absl::Status CheckNotExpired() const;
   // Stops waiting for this host. Returns whether it was awaited. Never waits for a step.

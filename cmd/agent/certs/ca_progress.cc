@@ -66,6 +66,7 @@ std::vector<HealthNote> CaNotes(const CaStatus& status) {
     const auto& finding = status.phase == CaPhase::kResetting ? findings::kCaResetFailed
                                                               : findings::kCaRotationFailed;
     notes.push_back(finding.Note(Describe(status.problem)));
+    notes.back().error = ErrorCode(status.problem);
   }
   if (status.phase == CaPhase::kRotating) {
     const std::string advice = AdviceFor(status);

@@ -9,39 +9,32 @@ namespace sotto {
 namespace {
 
 // What has stopped, or null if the note does not depend on the database.
-const char* StoppedByDatabase(const AgentStatus& status, const std::string& code) {
-  if (code == codes::kDiscoveryFailed) return "peer discovery is paused";
-  if (code == codes::kLockNoMajority && (status.setup & NodeSetup::kDatabaseLocks) != 0)
-    return "this node cannot acquire or renew a lock";
+const char* StoppedByDatabase(const AgentStatus& status, const HealthNote& note) {
+  if (!IsDatabaseFailure(note.error)) return nullptr;
+  if (note.code == codes::kDiscoveryFailed) return "peer discovery is paused";
+  if (note.code == codes::kLockNoMajority) return "this node cannot acquire or renew a lock";
   // An SQLite file fails because of the state directory, and not the other way round.
-  if (code == codes::kStateUnwritable && (status.setup & NodeSetup::kServerStore) != 0 &&
-      !WrappedErrorOf(status, code).empty())
+  if (note.code == codes::kStateUnwritable && (status.setup & NodeSetup::kServerStore) != 0)
     return "this node cannot store security state";
   return nullptr;
 }
 
 }  // namespace
 
-std::string WrappedErrorOf(const AgentStatus& status, const std::string& code) {
-  if (const auto found = status.wrapped_errors.find(code); found != status.wrapped_errors.end())
-    return found->second;
-  const auto unmet = std::ranges::find(status.unmet, code, &Unmet::code);
-  return unmet == status.unmet.end() ? "" : unmet->error;
+bool IsDatabaseFailure(const std::string& code) {
+  return code.starts_with("DB_") && code != codes::kDbPermission;
 }
 
-bool DependsOnDatabase(const AgentStatus& status, const std::string& code) {
-  return StoppedByDatabase(status, code) != nullptr;
+bool DependsOnDatabase(const AgentStatus& status, const HealthNote& note) {
+  return StoppedByDatabase(status, note) != nullptr;
 }
 
 std::vector<HealthNote> AttributeToDatabase(const AgentStatus& status,
                                             std::vector<HealthNote> notes) {
-  // Each table needs its own grant, so those errors differ.
-  const auto failure = std::ranges::find_if(notes, [](const HealthNote& note) {
-    return note.code.starts_with("DB_") && note.code != codes::kDbPermission;
-  });
+  const auto failure = std::ranges::find_if(notes, IsDatabaseFailure, &HealthNote::code);
   if (failure == notes.end()) return notes;
   for (HealthNote& note : notes) {
-    const char* stopped = StoppedByDatabase(status, note.code);
+    const char* stopped = StoppedByDatabase(status, note);
     if (stopped == nullptr) continue;
     note.text = std::string(stopped) + " until the database recovers";
     failure->level = std::max(failure->level, note.level);

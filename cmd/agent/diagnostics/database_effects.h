@@ -12,14 +12,14 @@
 
 namespace sotto {
 
-// The code of the error that this node's note with `code` passes on. Empty if there is none.
-std::string WrappedErrorOf(const AgentStatus& status, const std::string& code);
+// Whether `code` reports a failure of the whole database. A missing grant affects only one table.
+bool IsDatabaseFailure(const std::string& code);
 
-// Whether a failure of the database explains this node's note with `code`.
-bool DependsOnDatabase(const AgentStatus& status, const std::string& code);
+// Whether this node's note passes on such a failure.
+bool DependsOnDatabase(const AgentStatus& status, const HealthNote& note);
 
 // If one of `notes` reports a failure of the database, its consequences no longer repeat the error.
-// That note gets the level of its worst consequence.
+// That note gets the level of its worst consequence, because DB_READ_ONLY alone is no warning.
 std::vector<HealthNote> AttributeToDatabase(const AgentStatus& status,
                                             std::vector<HealthNote> notes);
 

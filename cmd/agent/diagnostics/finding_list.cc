@@ -99,12 +99,12 @@ bool FollowsLostAddress(const AgentStatus& status, const HealthFinding& finding)
   return finding.is_local && finding.code == codes::kSendsRefused && HasLostAddress(status);
 }
 
-// Whether locks or writes depend on the database follows from the setup, and not from the kind.
+// Whether locks or writes depend on the database follows from their error, and not from the kind.
 const HealthFinding* DatabaseFailureBehind(const AgentStatus& status, const HealthFinding& finding,
                                            const FindingList& list) {
-  if (!finding.is_local || !DependsOnDatabase(status, finding.code)) return nullptr;
+  if (!finding.is_local || !DependsOnDatabase(status, finding)) return nullptr;
   const auto failure = std::ranges::find_if(list, [](const HealthFinding& one) {
-    return one.is_local && one.code.starts_with("DB_") && IsActionable(one);
+    return one.is_local && IsDatabaseFailure(one.code) && IsActionable(one);
   });
   return failure == list.end() ? nullptr : &*failure;
 }
@@ -209,7 +209,6 @@ FindingList ListFindings(const AgentStatus& status, const std::vector<HealthNote
     if (FollowsLostAddress(status, finding)) finding.cause = findings::kAddressLost.code;
     if (IsKeyMismatch(*root) && NeedsDatabaseForKey(status)) finding.cause = status.store.code;
     finding.layer = FindingKindOf(finding.code).layer;
-    if (finding.is_local) finding.error = WrappedErrorOf(status, finding.code);
     AddRemedy(status, finding);
   }
   std::ranges::stable_sort(list, {}, [](const HealthFinding& one) {

@@ -28,6 +28,7 @@ std::vector<HealthNote> KeyNotes(const KeySettings& settings, const LocalKeyring
   for (const Unmet& one : *unmet) {
     notes.push_back(
         findings::kKeyWorkUnfinished.WithCode(one.code).NoteAbout(one.members, one.message));
+    notes.back().error = one.error;
   }
   const bool is_blocked_by_unmet =
       std::ranges::count(*unmet, ErrorCode(report.blocked), &Unmet::code) > 0;

@@ -142,6 +142,7 @@ class DatabaseLeases final : public LeaseEngine {
     Health out{.is_database = true, .problem = machine_.Problem(), .held = machine_.HeldLeases()};
     if (out.problem.empty()) out.without_setting = without_setting_;
     out.is_planned_wait = machine_.IsPlannedWait();
+    if (!machine_.DatabaseError().empty()) out.error_code = LastErrorCode();
     out.is_releasing = machine_.is_releasing();
     return out;
   }
@@ -188,17 +189,17 @@ class DatabaseLeases final : public LeaseEngine {
     if (is_evicted_) {
       rows_->Disconnect();  // no statement is running
       servers_->Disconnect();
-      return Deliver({.error = "this node was evicted"});
+      return DeliverFailure("this node was evicted", "");
     }
     if (std::holds_alternative<lease::RowRead>(request)) servers_->Refresh();
     const bool is_posted = thread_.Post([this, request] {
       lease::RowReply reply;
       const absl::Status status = Execute(request, reply);
-      if (!status.ok())
-        reply.error = std::string(status.message()) + " (" + ErrorCode(status) + ")";
-      Deliver(std::move(reply));
+      if (status.ok()) return Deliver(std::move(reply));
+      const std::string code = ErrorCode(status);
+      DeliverFailure(std::string(status.message()) + " (" + code + ")", code);
     });
-    if (!is_posted) Deliver({.error = "could not start a thread"});
+    if (!is_posted) DeliverFailure("could not start a thread", "");
   }
 
   // Runs on `thread_`.
@@ -223,6 +224,19 @@ class DatabaseLeases final : public LeaseEngine {
     host_.wake();
   }
 
+  void DeliverFailure(std::string error, std::string code) {
+    {
+      const MutexLock lock(mutex_);
+      last_error_code_ = std::move(code);
+    }
+    Deliver({.error = std::move(error)});
+  }
+
+  std::string LastErrorCode() {
+    const MutexLock lock(mutex_);
+    return last_error_code_;
+  }
+
   std::optional<lease::RowReply> ExchangeReply(std::optional<lease::RowReply> reply) {
     const MutexLock lock(mutex_);
     return std::exchange(reply_, std::move(reply));
@@ -240,6 +254,7 @@ class DatabaseLeases final : public LeaseEngine {
 
   Mutex mutex_;
   std::optional<lease::RowReply> reply_ ABSL_GUARDED_BY(mutex_);
+  std::string last_error_code_ ABSL_GUARDED_BY(mutex_);
   WorkerPool thread_{"sotto-lease-sql", 1};
 };
 

@@ -44,7 +44,11 @@ std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::strin
 
 std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health) {
   if (health.is_planned_wait) return {findings::kDatabaseLocksWait.Note(health.problem)};
-  if (!health.problem.empty()) return {findings::kLockDatabaseFails.Note(health.problem)};
+  if (!health.problem.empty()) {
+    HealthNote note = findings::kLockDatabaseFails.Note(health.problem);
+    note.error = health.error_code;
+    return {note};
+  }
   if (const std::vector<std::string>& names = health.without_setting; !names.empty()) {
     return {findings::kLockSettingMissing.NoteAbout(names, NameList(names))};
   }

@@ -63,6 +63,8 @@ class RowMachine {
   std::string Problem() const;
   // Whether that problem is only the gate's timed wait, which ends by itself.
   bool IsPlannedWait() const;
+  // That problem, if it is the error of a failed request. Otherwise empty.
+  std::string DatabaseError() const;
   // As the last reads showed them. Empty while the database fails.
   std::vector<HeldLease> HeldLeases() const;
   bool is_releasing() const;
@@ -104,7 +106,6 @@ class RowMachine {
   bool LoseIfLate(Session& session);
   void ApplyHints(Session& session) const;
   bool IsYielding(const Session& session) const;
-  std::string DatabaseError() const;
   std::string Outage() const;
 
   void OnTime();

@@ -174,9 +174,11 @@ TEST(SetupAdviceTest, TheImageGetsNoProgramThatItLacks) {
 }
 
 TEST(SetupAdviceTest, AFindingPassesOnTheAdviceOfItsError) {
-  AgentStatus status = StatusIn(0);
-  status.wrapped_errors["DISCOVERY_FAILED"] = "DB_TIMEOUT";
-  const HealthNote note{"DISCOVERY_FAILED", NoteLevel::kYellow, "text"};
+  const AgentStatus status = StatusIn(0);
+  const HealthNote note{.code = "DISCOVERY_FAILED",
+                        .level = NoteLevel::kYellow,
+                        .text = "text",
+                        .error = "DB_TIMEOUT"};
   EXPECT_EQ(ListFindings(status, {note}).at(0).command, "sotto explain DB_TIMEOUT");
 }
 

@@ -46,8 +46,9 @@ class FindingListTest : public ::testing::Test {
     view_->members[member].claims = std::make_shared<AliveClaims>(AliveClaims{
         .addresses = {*ParseEndpoint("10.0.0.1:7950")}, .software = version, .capabilities = bits});
   }
-  void Warn(const std::string& code) {
-    status_.lasting_notes.push_back({code, NoteLevel::kYellow, "text"});
+  void Warn(const std::string& code, const std::string& error = "") {
+    status_.lasting_notes.push_back(
+        {.code = code, .level = NoteLevel::kYellow, .text = "text", .error = error});
   }
   std::vector<HealthFinding> List() const { return ListFindings(status_, DiagnoseAgent(status_)); }
   Words Lines() const {
@@ -270,8 +271,43 @@ TEST_F(FindingListTest, AFailedDatabaseExplainsOnlyTheLocksThatItGrants) {
   EXPECT_THAT(Lines(), ElementsAre("DB_REFUSED", "LOCK_NO_MAJORITY"));
   EXPECT_EQ(List()[1].text, "text");
   status_.setup = NodeSetup::kDatabaseLocks;
+  status_.lasting_notes[0].error = "DB_REFUSED";
   EXPECT_THAT(Lines(), ElementsAre("DB_REFUSED", "LOCK_NO_MAJORITY from DB_REFUSED"));
   EXPECT_THAT(List()[1].text, HasSubstr("until the database recovers"));
+}
+
+TEST_F(FindingListTest, LocksKeepAReasonThatIsNoFailureOfTheDatabase) {
+  status_.setup = NodeSetup::kDatabaseLocks;
+  // A second writable server or a missing primary key has no error code.
+  for (const auto& [store, lock] : {std::pair("DB_TIMEOUT", ""),
+                                    {"DB_TIMEOUT", "DB_PERMISSION"},
+                                    {"DB_PERMISSION", "DB_PERMISSION"},
+                                    {"DB_PERMISSION", "DB_TIMEOUT"}}) {
+    status_.store = {.ok = false, .code = store, .message = "failed"};
+    status_.lasting_notes.clear();
+    Warn("LOCK_NO_MAJORITY", lock);
+    ASSERT_THAT(Lines(), ElementsAre(store, "LOCK_NO_MAJORITY")) << lock;
+    EXPECT_EQ(List()[1].text, "text");
+    EXPECT_NE(List()[1].remedy, "");
+  }
+}
+
+TEST_F(FindingListTest, ADiskFaultIsNotBlamedOnTheDatabase) {
+  status_.setup = NodeSetup::kServerStore;
+  status_.store = {.ok = false, .code = "DB_REFUSED", .message = "refused"};
+  status_.unmet = {
+      StateNotWritten("n0", CodedError(absl::StatusCode::kUnavailable, "DB_REFUSED", "refused"))};
+  Warn("STATE_UNWRITABLE", status_.unmet[0].error);
+  Warn("STATE_UNWRITABLE");
+  Words texts;
+  for (const HealthFinding& one : List()) {
+    if (one.code != "STATE_UNWRITABLE") continue;
+    texts.push_back(one.text);
+    if (one.error.empty()) {
+      EXPECT_EQ(one.cause, "");
+    }
+  }
+  EXPECT_THAT(texts, ::testing::UnorderedElementsAre("text", HasSubstr("database recovers")));
 }
 
 TEST_F(FindingListTest, AReadOnlyDatabaseIsNotBlamedOnTheDisk) {
@@ -279,7 +315,7 @@ TEST_F(FindingListTest, AReadOnlyDatabaseIsNotBlamedOnTheDisk) {
   status_.unmet = {StateNotWritten(
       "n0", CodedError(absl::StatusCode::kUnavailable, "DB_READ_ONLY", "read-only"))};
   EXPECT_THAT(status_.unmet[0].message, ::testing::Not(HasSubstr("disk")));
-  Warn("STATE_UNWRITABLE");
+  Warn("STATE_UNWRITABLE", status_.unmet[0].error);
   EXPECT_EQ(List().at(0).command, "sotto explain DB_READ_ONLY");
   status_.lasting_notes.push_back({"DB_READ_ONLY", NoteLevel::kNote, "read-only"});
   EXPECT_THAT(Lines(), ElementsAre("DB_READ_ONLY", "STATE_UNWRITABLE from DB_READ_ONLY"));
