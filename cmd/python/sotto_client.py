@@ -247,26 +247,26 @@ def _explain(error: Exception, path: str, timeout: float) -> SottoError:
     match error:
         # systemd creates the directory for sottod's own group, and sottod then changes that.
         case PermissionError() if path == _DEFAULT_SOCKETS[1] and _is_in_app_group():
-            why = "sottod is starting, or admin.app_group is not sotto-app"
+            why = "the node is starting, or admin.app_group is not sotto-app"
         case FileNotFoundError() | ConnectionRefusedError():
-            why = "sottod is not running or uses a different admin.socket"
+            why = "the node is not running or uses a different admin.socket"
         case PermissionError():
             return SottoError("DAEMON_FORBIDDEN", f"permission denied for {path}",
-                              "only root, sottod's user and members of admin.group have access",
+                              "only root, the node's user and members of admin.group have access",
                               "add this user to admin.group, or for an application to sotto-app")
         case BlockingIOError() | BrokenPipeError() | ConnectionResetError():  # nothing was read
-            return SottoError("API_BUSY", "sottod did not accept the connection",
+            return SottoError("API_BUSY", "the node did not accept the connection",
                               "too many clients are connected", "retry")
         case TimeoutError():
-            return SottoError("DAEMON_TIMEOUT", f"sottod did not respond within {timeout:g} s",
-                              "sottod is hung or the host is overloaded", "sotto status")
+            return SottoError("DAEMON_TIMEOUT", f"the node did not respond within {timeout:g} s",
+                              "the node is hung or the host is overloaded", "sotto status")
         case OSError():
             return SottoError("DAEMON_GONE", f"the connection was closed: {error}",
-                              "sottod was stopped or restarted", "retry")
+                              "the node was stopped or restarted", "retry")
         case _:
             return SottoError("API_BAD_ANSWER", f"invalid API response from {path}: {error}",
                               "another program is listening on the socket", "ss -xlp")
-    return SottoError("DAEMON_UNREACHABLE", f"cannot connect to sottod at {path}", why,
+    return SottoError("DAEMON_UNREACHABLE", f"cannot connect to the node at {path}", why,
                       "sotto status")
 
 
@@ -536,7 +536,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 queued = self._taken + len(self._queue)
                 self._changed.notify_all()
                 if not self._changed.wait_for(lambda: self._finished >= queued, timeout):
-                    raise SottoError("DAEMON_TIMEOUT", "sottod did not accept them in time")
+                    raise SottoError("DAEMON_TIMEOUT", "the node did not accept them in time")
                 self._raise_error()
 
     def _raise_error(self) -> None:

@@ -135,7 +135,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 queued = self._taken + len(self._queue)
                 self._changed.notify_all()
                 if not self._changed.wait_for(lambda: self._finished >= queued, timeout):
-                    raise SottoError("DAEMON_TIMEOUT", "sottod did not accept them in time")
+                    raise SottoError("DAEMON_TIMEOUT", "the node did not accept them in time")
                 self._raise_error()
 
     def _raise_error(self) -> None:

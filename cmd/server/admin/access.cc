@@ -63,7 +63,7 @@ absl::Status CheckAccess(const SocketPolicy& policy, const PeerCredentials& peer
             ? "admin.view_socket is read-only: it accepts no changes and no queries to other "
               "members"
             : "this request is for operators: the application socket serves only reads, services, "
-              "state, topics and locks");
+              "state, topics, locks and answers to queries");
   }
   if (policy.level != api::Permission::kApp) return absl::OkStatus();
   if (route == &api::kPostEvent) {

@@ -37,7 +37,7 @@ absl::StatusOr<size_t> PublishMessages(ClientTopics& topics, std::string_view to
 // A sottod that leaves is about to exit. Clients of every release retry after API_BUSY.
 HttpResponse TopicProblem(const absl::Status& status) {
   if (ErrorCode(status) != codes::kNodeNotReady) return Problem(status);
-  return Problem(503, codes::kApiBusy, "sottod is stopping; the request had no effect");
+  return Problem(503, codes::kApiBusy, "the node is stopping; the request had no effect");
 }
 
 }  // namespace
@@ -81,10 +81,10 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
   std::unique_lock lock(publish_mutex_);
   // An empty batch publishes nothing, but cancels the promise of Topics::Finish().
   if (is_refusing_) topics.PublishBatch(publication->topic, {}).IgnoreError();
-  const absl::StatusOr<size_t> count = is_refusing_
-                                           ? CodedError(absl::StatusCode::kFailedPrecondition,
-                                                        codes::kNodeNotReady, "sottod is stopping")
-                                           : PublishMessages(topics, publication->topic, messages);
+  const absl::StatusOr<size_t> count =
+      is_refusing_ ? CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
+                                "the node is stopping")
+                   : PublishMessages(topics, publication->topic, messages);
   lock.unlock();
   if (count.ok()) {
     const api::Published published{*count, topics.Subscribers(publication->topic).size()};
@@ -140,7 +140,7 @@ void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,
 void TopicRoutes::Stop() {
   for (const std::shared_ptr<Publication>& publication : std::exchange(waiting_, {})) {
     publication->call->Answer(
-        Problem(503, codes::kApiBusy, "sottod is stopping; the messages were not published"));
+        Problem(503, codes::kApiBusy, "the node is stopping; the messages were not published"));
   }
 }
 

@@ -34,7 +34,8 @@ double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 10
 // sottod answers a renewal or a release only after the voters or the database have answered.
 std::string DescribeLeaseFailure(const absl::Status& status) {
   if (ErrorCode(status) != codes::kDaemonTimeout) return std::string(status.message());
-  return "the node, the voters or the database did not answer";
+  return "the node did not confirm the request in time. It may be waiting for other members or the "
+         "database";
 }
 
 bool IsWorthWaiting(const std::string& code, const LockCandidate::Terms& terms) {

@@ -359,7 +359,7 @@ int WaitForKeys(Context& context, ApiClient& client) {
       progress.End();
       return context.Fail(last);
     } else {
-      pending = {"sottod on " + client.socket_path()};
+      pending = {"the node on " + client.socket_path()};
     }
     json::array missing(pending.begin(), pending.end());
     const std::string text = "waiting for " + JoinWords(pending);

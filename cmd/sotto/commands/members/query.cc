@@ -184,7 +184,7 @@ void AddQuery(Verb& root) {
   Verb verb = root.Sub("query", "Send a query to members and print their answers")
                   .Details(
                       "The exit status is 0 if all queried members answered, 3 if only some did, "
-                      "and 6 if none did. An empty answer counts for it.");
+                      "and 6 if none did. An empty answer counts as an answer.");
   verb.Word("NAME", &flags->name, true,
             "Name of the query; a handler for \"query:NAME\" or an application answers it")
       .Word("PAYLOAD", &flags->payload, false,
