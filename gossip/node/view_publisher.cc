@@ -11,18 +11,13 @@
 namespace sotto {
 namespace {
 
-// Round trip times and the counts of agreeing views change without an event. They are at most this
-// old.
+// Round trip times change without an event. They are at most this old.
 constexpr Duration kViewAgeMax = Duration::Seconds(1);
 // The delay between two flushes grows with the cluster. Otherwise building views would take most
 // of the CPU time when many members join.
 constexpr int64_t kFlushFreeMembers = 32;
 constexpr Duration kFlushDelayPerMember = Duration::Micros(400);
 constexpr Duration kFlushDelayMax = Duration::Millis(200);
-
-bool DoAllKnownViewsAgree(const ViewAgreement& views) {
-  return views.agree > 0 && views.agree == views.known;
-}
 
 // A starting node has no Alive statement until it announces itself.
 void AddOwnAddresses(NodeView* view) {
@@ -78,10 +73,9 @@ void ViewPublisher::Publish() {
   view->incarnation = protocol.incarnation();
   view->set_hash = protocol.set_hash();
   view->now = SteadyNow();
-  const ViewAgreement agreement = protocol.view_agreement();
-  view->views_agree = agreement.agree;
-  view->views_known = agreement.known;
-  shows_agreement_ = DoAllKnownViewsAgree(agreement);
+  shown_agreement_ = protocol.view_agreement();
+  view->views_agree = shown_agreement_.agree;
+  view->views_known = shown_agreement_.known;
   describe_(view.get());
   AddOwnAddresses(view.get());
   is_outdated_ = false;
@@ -120,10 +114,12 @@ void ViewPublisher::EnqueueProtocolEvent(const Event& event) {
 }
 
 void ViewPublisher::ScheduleFlush() {
-  // Callers such as `sotto join` wait for the agreement, so the next view must show it.
-  if (!shows_agreement_ && !is_outdated_ &&
-      DoAllKnownViewsAgree(context_.protocol().view_agreement())) {
-    is_outdated_ = true;
+  // The agreement changes without an event, and `sotto join` and `sotto wait` wait for it.
+  if (!is_outdated_) {
+    const ViewAgreement views = context_.protocol().view_agreement();
+    if (views.agree != shown_agreement_.agree || views.known != shown_agreement_.known) {
+      is_outdated_ = true;
+    }
   }
   if (items_.empty() || is_flush_scheduled_ || context_.stopped()) return;
   if (SteadyNow() >= next_flush_) return Flush();

@@ -68,7 +68,7 @@ class ViewPublisher {
   bool is_flush_scheduled_ = false;
   Instant next_flush_;
   uint64_t view_sequence_ = 0;
-  bool shows_agreement_ = false;  // the current view does
+  ViewAgreement shown_agreement_;  // by the current view
   // View() reads it without the node lock. At worst it returns a view that is being replaced.
   std::atomic<bool> is_outdated_{true};
   mutable std::mutex view_mutex_;  // guards view_

@@ -76,7 +76,7 @@ void AntiEntropy::SeekSync(std::string_view peer) {
 
 bool AntiEntropy::OnView(MemberEntry& from, uint64_t hash) {
   const bool agrees = hash == members_.hash().low;
-  members_.NoteView(from, hash);
+  NoteView(from, hash);
   join_.NoteView(agrees);
   ConsiderHashSync();
   // Hashes differ during any mass join, and JoinRepair compares them.
@@ -116,7 +116,7 @@ void AntiEntropy::ConsiderHashSync() {
 }
 
 void AntiEntropy::OnViewWithoutGossip(MemberEntry& from, uint64_t hash) {
-  members_.NoteView(from, hash);
+  NoteView(from, hash);
   if (hash == members_.hash().low || IsFruitless(hash)) return;
   if (hash_sync_in_flight_ || ctx_.now < catch_up_after_ || !ctx_.self.IsParticipating()) return;
   const auto intervals =
@@ -160,17 +160,34 @@ void AntiEntropy::OnHashSyncFinished(const OpenSync& sync, SyncOutcome outcome) 
                                                 hash_sync_attempts_++, ctx_.sync_rng);
 }
 
-// A different hash counts only if the last change had time to reach that member.
-ViewAgreement AntiEntropy::Agreement() const {
-  ViewAgreement result;
+// ---- agreement ----------------------------------------------------------------------------------
+
+AntiEntropy::Report AntiEntropy::ReportOf(const MemberEntry& member) const {
+  if (!member.view) return Report::kUnknown;
+  if (*member.view == members_.hash().low) return Report::kAgrees;
+  // A different hash counts only if the last change had time to reach that member.
   const Instant settled = members_.hash_changed_at() + ctx_.options.sync_settle;
-  for (const MemberEntry* member : members_.living()) {
-    if (!member->view) continue;
-    const bool agrees = *member->view == members_.hash().low;
-    if (agrees) ++result.agree;
-    if (agrees || member->viewed >= settled) ++result.known;
+  return member.viewed >= settled ? Report::kDiffers : Report::kUnknown;
+}
+
+void AntiEntropy::NoteView(MemberEntry& from, uint64_t hash) {
+  const Report before = ReportOf(from);
+  members_.NoteView(from, hash);
+  if (ReportOf(from) != before) tally_.reset();
+}
+
+ViewAgreement AntiEntropy::Agreement() const {
+  Tally current{members_.hash().low, members_.hash_changed_at(), members_.living().size()};
+  if (tally_ && tally_->hash == current.hash &&
+      tally_->hash_changed_at == current.hash_changed_at && tally_->living == current.living) {
+    return tally_->views;
   }
-  return result;
+  for (const MemberEntry* member : members_.living()) {
+    const Report report = ReportOf(*member);
+    if (report == Report::kAgrees) ++current.views.agree;
+    if (report != Report::kUnknown) ++current.views.known;
+  }
+  return tally_.emplace(current).views;
 }
 
 }  // namespace sotto

@@ -6,8 +6,10 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_SYNC_ANTI_ENTROPY_H_
 #define SOTTO_GOSSIP_PROTOCOL_SYNC_ANTI_ENTROPY_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -51,9 +53,21 @@ class AntiEntropy {
   void OnViewWithoutGossip(MemberEntry& from, uint64_t hash);
   // Ignores syncs that other parts started. `reached` means that the peer was authenticated.
   void OnSyncFinished(const OpenSync& sync, SyncOutcome outcome, const Source* peer, bool reached);
+  // It scans the members only after a change, so a driver can call it after each input.
   ViewAgreement Agreement() const;
 
  private:
+  enum class Report : uint8_t { kUnknown, kAgrees, kDiffers };
+  // The last result of Agreement(), and the member table that it was counted for.
+  struct Tally {
+    uint64_t hash = 0;
+    Instant hash_changed_at;
+    size_t living = 0;
+    ViewAgreement views{};
+  };
+
+  Report ReportOf(const MemberEntry& member) const;
+  void NoteView(MemberEntry& from, uint64_t hash);
   // `peer` if it is living, or else a random member. Null if this node cannot sync.
   const MemberEntry* PickPeer(std::string_view peer);
   void SeekFrom(std::string_view peer);
@@ -69,6 +83,7 @@ class AntiEntropy {
   JoinRepair join_;
   ContactDialer contacts_;
   Reconnector reconnector_;
+  mutable std::optional<Tally> tally_;  // reset when a member's report changes
   Instant seek_after_;
   Instant catch_up_after_;  // paces OnViewWithoutGossip
   // Pairs of this node's hash and a peer's, for which a sync changed nothing.

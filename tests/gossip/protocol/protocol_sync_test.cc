@@ -171,6 +171,22 @@ TEST(Views, WhatWasHeardBeforeTheLastChangeIsNoOtherView) {
   EXPECT_EQ(d.core.view_agreement().known, 4u);
 }
 
+TEST(Views, TheCountsFollowEachChangedReport) {
+  CoreDriver d;
+  d.Meet({"a", "b", "c", "d"});
+  ASSERT_EQ(d.core.view_agreement().known, 0u);
+  {
+    HashedPeers peers(d, 4711);
+    peers.RunFor(Duration::Seconds(30));
+  }
+  EXPECT_EQ(d.core.view_agreement().agree, 0u);
+  EXPECT_EQ(d.core.view_agreement().known, 4u);
+  d.Answer({"a", "b", "c", "d"});
+  d.RunFor(Duration::Seconds(30));
+  EXPECT_EQ(d.core.view_agreement().agree, 4u);
+  EXPECT_EQ(d.core.view_agreement().known, 4u);
+}
+
 TEST(HashSync, NeedsMostOfTheLastFourToDiffer) {
   CoreDriver d;
   d.Meet({"a", "b", "c", "d"});
