@@ -1,7 +1,8 @@
 // Speeds up the hand-over of a database lock between hosts (decision 0072).
 //
-// A host that waits tells the holder's host once. That host answers when it has freed the row, and
-// lets the waiters go first. A hint only moves a read, so a lost or false one is safe.
+// A host that waits tells the holder's host, and repeats that every 5 s. That host answers when it
+// has freed the row, and lets the waiters go first. A hint only moves a read, so a lost or false
+// one is safe.
 // Ownership: the RowMachine owns it. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_HINTS_H_
 #define SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_HINTS_H_

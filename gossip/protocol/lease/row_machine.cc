@@ -306,7 +306,8 @@ void RowMachine::OnWaiterRead(Session& session, Instant asked) {
   const bool is_released = released_.contains(row.holder);
   if (const Instant free = observer_.FreeFrom(row.name, grant.ttl, is_released); asked < free) {
     const bool has_holder = row.holder != 0 && !is_released && !observer_.IsOverdue(row);
-    if (has_holder && row.member != self_) hints_.OnHeld(row, now_);
+    const bool still_waits = now_ < session.give_up;
+    if (has_holder && row.member != self_ && still_waits) hints_.OnHeld(row, now_);
     return Refuse(session,
                   {.outcome = has_holder ? Outcome::kHeld : Outcome::kUnconfirmed,
                    .held_by = row.holder != 0 ? row.member : "",

@@ -316,6 +316,29 @@ TEST_F(RowHandOver, ALockWithoutRemoteWaitersCostsNoHintAndNoDelay) {
   EXPECT_EQ(hints_, 0);
 }
 
+TEST_F(RowHandOver, ATryLockOnAnotherHostCostsNoHintAndNoDelay) {
+  Acquire("a");
+  Run(10);
+  Machine("b").Acquire(1, "job", Duration::Seconds(10), Duration());
+  Run(10);
+  ASSERT_GT(hosts_.at("b").reads, 0);
+  Release("a");
+  Acquire("a");
+  Run(5);
+  EXPECT_TRUE(Holds("a"));
+  EXPECT_EQ(hints_, 0);
+}
+
+TEST_F(RowHandOver, AWaiterThatMakesShortCallsGetsAHint) {
+  Acquire("a");
+  Run(10);
+  Machine("b").Acquire(1, "job", Duration::Seconds(10), Duration::Seconds(1));
+  Run(10);
+  Release("a");
+  Run(5);
+  EXPECT_TRUE(Holds("b"));
+}
+
 TEST_F(RowHandOver, AWaiterThatHasGoneDelaysTheReleasingHostOnlyBriefly) {
   HoldOnAWhileBWaits();
   Machine("b").Drop(1);
