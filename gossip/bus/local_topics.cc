@@ -85,11 +85,23 @@ void LocalTopics::DeliverOwnMixed(const std::string& from, std::span<const std::
                                   std::span<const std::string_view> payloads) {
   if (topics_.empty() || payloads.empty()) return;
   const auto batch = std::make_shared<bus::Batch>();
-  for (size_t i = 0; i < payloads.size(); ++i) batch->Add(topics[i], payloads[i]);
+  const auto takes_own = [](const LocalTopic& local) {
+    return std::ranges::any_of(local.subscribers, &TopicSubscriber::includes_own);
+  };
+  for (size_t i = 0; i < payloads.size(); ++i) {
+    bool is_wanted = false;
+    index_.ForEachMatch(topics_, topics[i], [&](const std::string&, const LocalTopic& local) {
+      is_wanted = is_wanted || takes_own(local);
+    });
+    if (is_wanted) batch->Add(topics[i], payloads[i]);
+  }
+  if (batch->sizes.empty()) return;
   for (auto& [pattern, part] : machine_.subscriptions().Route(batch).parts) {
+    const LocalTopic& local = topics_.at(pattern);
+    if (!takes_own(local)) continue;
     const auto delivery =
         std::make_shared<const bus::Delivery>(bus::Delivery{from, std::move(part)});
-    for (const auto& subscriber : topics_.at(pattern).subscribers) {
+    for (const auto& subscriber : local.subscribers) {
       if (subscriber->includes_own()) Push(*subscriber, delivery);
     }
     LimitUnreadBytes(*delivery);
