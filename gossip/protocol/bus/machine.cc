@@ -27,6 +27,8 @@ constexpr Duration kPartialAckWithin = Duration::Millis(1'500);
 constexpr Duration kUnreachableNoticeEvery = Duration::Seconds(10);
 // The dialing node closes an idle stream. This timeout is for one that has vanished.
 constexpr Duration kInboundTimeout = Duration::Seconds(30);
+// A stream that is merely in use needs heartbeats only so that the other end does not close it.
+constexpr Duration kInUseHeartbeatEvery = kInboundTimeout / 2;
 // One Ack covers the batches of this period, which saves a write and a wake-up for each.
 constexpr Duration kAckDelay = Duration::Millis(10);
 constexpr size_t kOutcomesKept = 8 * kWindowMessages;
@@ -634,7 +636,8 @@ void Machine::UpdateKept(Peer& peer) {
 Instant Machine::HeartbeatDue(const Outbound& out) {
   const bool stays_open = out.is_kept || out.stream.is_in_use;
   const bool is_needed = stays_open && !out.is_busy && out.heartbeat_at <= out.quiet_since;
-  return is_needed ? out.quiet_since + kIdleTimeout : Instant::Never();
+  const Duration interval = out.is_kept ? kIdleTimeout : kInUseHeartbeatEvery;
+  return is_needed ? out.quiet_since + interval : Instant::Never();
 }
 
 Instant Machine::StepOutbound(Peer& peer) {
@@ -651,10 +654,13 @@ Instant Machine::StepOutbound(Peer& peer) {
   const bool needs_stream = has_work || out.is_kept;
   if (out.stream.is_open) {
     const bool lingers = out.stream.has_carried_data || HasRoomForIdleStreams();
-    const bool stays_open = needs_stream || out.stream.is_in_use;
-    const Duration idle_timeout = lingers ? kIdleTimeout : Duration();
-    const Instant closes_at =
-        out.quiet_since + (stays_open ? kSilenceWait.At(peer.round_trip) : idle_timeout);
+    Duration timeout = lingers ? kIdleTimeout : Duration();
+    if (needs_stream) {
+      timeout = kSilenceWait.At(peer.round_trip);
+    } else if (out.stream.is_in_use) {
+      timeout = kInUseHeartbeatEvery + kSilenceWait.At(peer.round_trip);
+    }
+    const Instant closes_at = out.quiet_since + timeout;
     if (closes_at > now_) {
       const Instant heartbeat = HeartbeatDue(out);
       if (heartbeat > now_) next = std::min(next, heartbeat);

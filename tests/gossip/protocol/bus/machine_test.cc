@@ -389,8 +389,9 @@ TEST_F(BusIdleStreamTest, ACrowdedNodeNeitherKeepsItNorOffersRoom) {
 TEST_F(BusIdleStreamTest, ASilentOneClosesAndIsNotReopened) {
   ASSERT_TRUE(PassOneBatch(stream_));
   machine_.OnFrame(stream_, Ack{.next = 2, .has_room = true});
-  machine_.Step();
-  machine_.At(Instant() + kSilenceWait.floor).Step();
+  const Instant heartbeat = machine_.Step();
+  EXPECT_EQ(Instant() + Duration::Seconds(15), heartbeat);
+  machine_.At(heartbeat + kSilenceWait.floor).Step();
   const std::vector<Action> actions = machine_.TakeActions();
   ASSERT_EQ(1u, actions.size());
   EXPECT_TRUE(std::holds_alternative<CloseStream>(actions[0]));
