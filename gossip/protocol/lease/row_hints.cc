@@ -1,5 +1,7 @@
 #include "gossip/protocol/lease/row_hints.h"
 
+#include <functional>
+
 namespace sotto::lease {
 namespace {
 
@@ -7,6 +9,8 @@ namespace {
 constexpr Duration kWaitHintRepeat = Duration::Seconds(5);
 constexpr Duration kWaitHintLifetime = Duration::Seconds(12);
 constexpr size_t kRemoteWaitersMax = 4'096;
+// All woken hosts race for the row. The losers keep the next hand-over quick, and the rest poll.
+constexpr size_t kWokenWaitersMax = 3;
 
 static_assert(RowHints::kReadInterval < RowHints::kYieldTime,
               "a waiter whose read is delayed must still go first");
@@ -55,12 +59,20 @@ void RowHints::OnWaiting(const RowHint& hint, bool has_ended, Instant now) {
   }
 }
 
+// The waiters that lost the last race announce themselves first. Preferring the latest
+// announcements therefore gives the other hosts a turn.
 void RowHints::OnRowFreed(const std::string& name, Instant now) {
+  std::multimap<Instant, std::string, std::greater<>> latest_first;
   auto waiter = waiters_.lower_bound({name, ""});
   while (waiter != waiters_.end() && waiter->first.first == name) {
-    outgoing_.push_back({RowHint::Type::kFreed, waiter->first.second, name});
-    yields_[name] = now + kYieldTime;
+    latest_first.emplace(waiter->second, waiter->first.second);
     waiter = waiters_.erase(waiter);
+  }
+  size_t woken = 0;
+  for (const auto& [expiry, member] : latest_first) {
+    if (++woken > kWokenWaitersMax) break;
+    outgoing_.push_back({RowHint::Type::kFreed, member, name});
+    yields_[name] = now + kYieldTime;
   }
 }
 

@@ -305,6 +305,21 @@ TEST_F(RowHandOver, AWaiterOnAnotherHostGoesBeforeOneOnTheReleasingHost) {
   EXPECT_TRUE(Holds("a"));
 }
 
+TEST_F(RowHandOver, AReleaseWakesOnlyAFewOfManyWaiters) {
+  Acquire("a");
+  Run(10);
+  for (char name = 'b'; name <= 'm'; ++name) {
+    Acquire(std::string(1, name));
+    Run(1);
+  }
+  Run(10);
+  for (auto& [name, host] : hosts_) host.reads = 0;
+  Release("a");
+  Run(20);
+  EXPECT_TRUE(Holds("k") || Holds("l") || Holds("m"));
+  for (char name = 'b'; name <= 'j'; ++name) EXPECT_EQ(hosts_.at(std::string(1, name)).reads, 0);
+}
+
 TEST_F(RowHandOver, ALockWithoutRemoteWaitersCostsNoHintAndNoDelay) {
   Machine("b");
   for (int i = 0; i < 3; ++i) {
