@@ -316,16 +316,33 @@ void EraseLines(std::string_view label, Complaint* complaint) {
   std::erase_if(complaint->lines, [&](const auto& line) { return line.first == label; });
 }
 
+// The database has refused --now. Replicas keep the order only in memory until it is stored.
+Complaint UnstoredOrderComplaint(Complaint complaint, const RotationOrder& order) {
+  EraseLines("do", &complaint);  // the code's own advice may be to wait
+  complaint.has_page_advice = false;
+  complaint.Add("state",
+                "the leaked key is still in use. The database did not confirm the order to replace "
+                "it. Only the running members hold the order, and it can be lost if they all stop");
+  return complaint.Add("do", "repair the database (see `sotto explain " + complaint.code +
+                                 "`), then run " + CommandText(order) + " again until it succeeds");
+}
+
 Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& order) {
   Complaint complaint = ComplaintOf(record.status);
   // The database is down. A longer --timeout would not help.
   if (complaint.code == codes::kDbTimeout) complaint.exit = kExitTryAgain;
   const bool is_started = record.to.generation != 0;
-  const bool is_leak_recorded = record.is_leak_recorded && complaint.exit != kExitForbidden;
+  const bool is_database_error =
+      complaint.code.starts_with("DB_") || complaint.code == codes::kDiskFull;
+  const bool is_leak_recorded =
+      record.is_leak_recorded && (is_database_error || complaint.exit != kExitForbidden);
   if (!is_started && !record.may_have_started && !is_leak_recorded && !order.after_eviction)
     return complaint;
   // The code's own line describes only the failed call. The state of the rotation matters more.
   EraseLines("state", &complaint);
+  if (!is_started && is_leak_recorded && is_database_error) {
+    return UnstoredOrderComplaint(std::move(complaint), order);
+  }
   complaint.Add("state", StateText(record, order));
   if (!is_started) return complaint;
   if (complaint.exit == kExitRefused) return complaint;

@@ -633,6 +633,24 @@ TEST_F(KeyChange, NowDoesNotSucceedWithoutTheDatabase) {
   EXPECT_THAT(shown.text, HasSubstr("the old keys were not destroyed everywhere"));
 }
 
+TEST(Screens, AnOrderThatTheDatabaseRefusedMustBeRepeated) {
+  cli::RotationRecord record;
+  record.end = cli::RotationEnd::kFailed;
+  record.automatic = record.is_leak_recorded = true;
+  for (const absl::Status& status :
+       {Refused("DB_READ_ONLY", "the server is read-only"), Unavailable("DB_REFUSED"),
+        CodedError(absl::StatusCode::kPermissionDenied, "DB_PERMISSION", "no grant")}) {
+    record.status = status;
+    const cli::Complaint complaint = cli::RotationComplaint(record, {.now = true});
+    EXPECT_NE(complaint.exit, 0);
+    std::string text;
+    for (const auto& [label, line] : complaint.lines) text += line + "\n";
+    EXPECT_THAT(text, AllOf(HasSubstr("Only the running members hold the order"),
+                            HasSubstr("then run `sotto keys rotate --now` again"),
+                            Not(HasSubstr("as soon as they can"))));
+  }
+}
+
 TEST_F(KeyChange, TheAdviceAfterAStallFitsTheMode) {
   EXPECT_THAT(Stall({}), AllOf(HasSubstr("The members activate it once every live member has it"),
                                HasSubstr("then run `sotto keys status --wait`"),
