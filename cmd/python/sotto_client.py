@@ -953,8 +953,8 @@ class Client:
         return (query for query in received if time.time() < query.expires_at)
 
     def answer(self, query: Query, payload: str | bytes) -> bool:
-        """Sends up to 1 KiB. Returns False if the query has expired or has an answer already, or
-        if sottod is down or busy."""
+        """Sends up to about 1,000 bytes, or less with long node and cluster names. Returns False if
+        the query has expired or has an answer already, or if sottod is down or busy."""
         try:
             self._post("/v1/responders/answer", id=query.id, payload_base64=_base64(payload))
         except SottoError as error:

@@ -1,7 +1,6 @@
 #include "cmd/server/event_output.h"
 
 #include <chrono>
-#include <functional>
 #include <utility>
 
 #include "cmd/agent/certs/issuer.h"
@@ -14,14 +13,11 @@
 
 namespace sotto {
 
-EventOutput::EventOutput(const Config& config, DaemonLog* log,
-                         std::function<bool()> program_answers)
+EventOutput::EventOutput(const Config& config, DaemonLog* log)
     : log_(log),
       handlers_(config.handlers,
                 HandlerIdentity{config.node.cluster, config.node.name, config.admin.socket},
-                config.node.tags, [log](const LogRecord& record) { log->Write(record); }),
-      program_answers_(std::move(program_answers)),
-      responders_(std::bind_front(&EventOutput::AnsweredBy, this)) {}
+                config.node.tags, [log](const LogRecord& record) { log->Write(record); }) {}
 
 void EventOutput::LoadHandlers(const Config& config, NodeOptions& node) {
   const std::string& state_dir = config.node.state_dir;
@@ -86,16 +82,6 @@ void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query, bool program
   if (handlers_.OnQuery(message, deadline, answer) || program_answers) return;
   // The empty answer keeps the querying node from waiting.
   if (!responders_.Offer(query)) answer("");
-}
-
-std::string EventOutput::AnsweredBy(const std::string& name) const {
-  if (program_answers_()) return "the embedding program";
-  for (const HandlerStats& handler : handlers_.Stats()) {
-    for (const std::string& trigger : handler.on) {
-      if (TriggerMatches(trigger, "query:" + name)) return "a handler";
-    }
-  }
-  return "";
 }
 
 }  // namespace sotto

@@ -4,9 +4,6 @@
 #ifndef SOTTO_CMD_SERVER_EVENT_OUTPUT_H_
 #define SOTTO_CMD_SERVER_EVENT_OUTPUT_H_
 
-#include <functional>
-#include <string>
-
 #include "cmd/agent/agent.h"
 #include "cmd/config/config.h"
 #include "cmd/server/event_ring.h"
@@ -18,8 +15,7 @@ namespace sotto {
 
 class EventOutput {
  public:
-  // `program_answers` says whether the embedding program answers queries, once the agent runs.
-  EventOutput(const Config& config, DaemonLog* log, std::function<bool()> program_answers);
+  EventOutput(const Config& config, DaemonLog* log);
 
   // Reads the handlers' state, and connects them to the node. Call it with the state directory
   // locked. User events then wait until handlers().HoldUserEvents(false).
@@ -38,13 +34,9 @@ class EventOutput {
   ApiResponders& responders() { return responders_; }
 
  private:
-  // As ApiResponders::AnsweredBy.
-  std::string AnsweredBy(const std::string& name) const;
-
   DaemonLog* const log_;
   EventRing events_;
   HandlerRunner handlers_;
-  const std::function<bool()> program_answers_;
   ApiResponders responders_;
 };
 

@@ -97,7 +97,7 @@ class ServerCore {
   ServerSockets sockets_{config_};
 
   // The agent's callbacks use these.
-  EventOutput output_{config_, log_, [this] { return ProgramAnswers(*agent_); }};
+  EventOutput output_{config_, log_};
   StateSyncWatch state_syncs_;
   std::unique_ptr<StoredTags> stored_tags_;
   std::unique_ptr<MergedTags> tags_;

@@ -149,7 +149,12 @@ class Responders(unittest.TestCase):
         self.cluster.run("b", "reload")
         self.assertEqual(self.ask("taken").result().answers["b"].strip(), b"handler")
         self.expect_only_marker(queries, "mark2")
-        self.assertRaisesRegex(SottoError, "NOT_PERMITTED: a handler", self.app.queries, "taken")
+        queries.close()
+
+        # A responder that connects later, as after a restart, still gets its other names.
+        later = self.app.queries(["taken", "mark3"])
+        self.assertEqual(self.ask("taken").result().answers["b"].strip(), b"handler")
+        self.expect_only_marker(later, "mark3")
 
     def test_it_outlives_a_restart(self):
         queries = self.app.queries("again", patience=LIMIT_S)

@@ -24,6 +24,22 @@ std::string PendingQueryEvent(const std::string& id, const ReceivedQuery& query)
   return ServerEvent("query", api::JsonLine(api::ToJson(shown)));
 }
 
+absl::Status CheckResponderName(const std::string& name) {
+  if (IsInternalName(name)) {
+    return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kSaidNameReserved,
+                        absl::StrCat("only sotto answers the queries whose names begin with ",
+                                     std::string(kInternalPrefix), ". Use another name"));
+  }
+  if (!IsValidSaidName(name)) {
+    return AdvisedError(
+        absl::StatusCode::kInvalidArgument, codes::kQueryInvalid,
+        absl::StrCat("a query name is invalid. Give exact names, not globs, with 1 to ",
+                     kSaidNameBytesMax,
+                     " characters from [A-Za-z0-9._:/-] and a letter or a digit first"));
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 // The server destroys it when the connection ends.
@@ -76,29 +92,9 @@ void ApiResponders::SetListener(std::function<void()> wake) {
   wake_ = std::move(wake);
 }
 
-absl::Status ApiResponders::CheckName(const std::string& name) const {
-  if (IsInternalName(name)) {
-    return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kSaidNameReserved,
-                        absl::StrCat("only sotto answers the queries whose names begin with ",
-                                     std::string(kInternalPrefix), ". Use another name"));
-  }
-  if (!IsValidSaidName(name)) {
-    return AdvisedError(
-        absl::StatusCode::kInvalidArgument, codes::kQueryInvalid,
-        absl::StrCat("a query name is invalid. Give exact names, not globs, with 1 to ",
-                     kSaidNameBytesMax,
-                     " characters from [A-Za-z0-9._:/-] and a letter or a digit first"));
-  }
-  const std::string other = answered_by_(name);
-  if (other.empty()) return absl::OkStatus();
-  return AdvisedError(absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
-                      absl::StrCat(other, " already answers the query \"", name,
-                                   "\" on this node. Answer it there instead"));
-}
-
 absl::StatusOr<std::shared_ptr<HttpStream>> ApiResponders::Open(
     const std::vector<std::string>& names, bool is_application, std::string first_event) {
-  for (const std::string& name : names) SOTTO_RETURN_IF_ERROR(CheckName(name));
+  for (const std::string& name : names) SOTTO_RETURN_IF_ERROR(CheckResponderName(name));
   return std::make_shared<Stream>(this, names, is_application, std::move(first_event));
 }
 

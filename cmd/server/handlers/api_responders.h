@@ -17,7 +17,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -29,17 +28,12 @@ namespace sotto {
 
 class ApiResponders {
  public:
-  // Returns who else answers the queries with this name, such as "a handler". Empty: nobody.
-  using AnsweredBy = std::function<std::string(const std::string& name)>;
-
-  explicit ApiResponders(AnsweredBy answered_by) : answered_by_(std::move(answered_by)) {}
-
   // `wake` is called when a stream has new data, and must not block. While it is null, no
   // responder gets a query.
   void SetListener(std::function<void()> wake);
 
   // The responder lasts as long as the stream, which begins with `first_event`.
-  // QUERY_INVALID, SAID_NAME_RESERVED, NOT_PERMITTED.
+  // QUERY_INVALID, SAID_NAME_RESERVED.
   absl::StatusOr<std::shared_ptr<HttpStream>> Open(const std::vector<std::string>& names,
                                                    bool is_application, std::string first_event);
   // Returns false if no responder gets the query.
@@ -54,10 +48,8 @@ class ApiResponders {
     std::string event;  // as the streams send it
   };
 
-  absl::Status CheckName(const std::string& name) const;
   std::vector<Stream*> ReceiversOf(const std::string& name) const;  // needs the mutex
 
-  const AnsweredBy answered_by_;
   std::mutex mutex_;  // guards what follows, and the streams' queues
   std::function<void()> wake_;
   std::set<Stream*> streams_;

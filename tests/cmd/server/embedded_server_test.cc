@@ -330,9 +330,9 @@ TEST_F(EmbeddedServer, TheProgramsQueriesReachNoResponder) {
     if (query != nullptr) node().Answer(query->id, "from-watch").IgnoreError();
   };
   auto watch = node().Watch(answer, {.answers_queries = true});
-  const HttpReply refusal = Post("/v1/responders", R"({"names":["load"]})");
-  EXPECT_EQ(refusal.status, 403);
-  EXPECT_THAT(refusal.body, HasSubstr("the embedding program"));
+  UnixHttp later(AdminPath());
+  later.Send(RequestText("/v1/responders", R"({"names":["load"]})"));
+  ASSERT_TRUE(later.WaitFor("event: open"));
   EXPECT_THAT(Ask("load"), HasSubstr("from-watch"));
   ASSERT_TRUE(Eventually([&] { return Get("/v1/events").find("load") != std::string::npos; }));
 
