@@ -274,9 +274,11 @@ constexpr CodeInfo kDaemonPages[] = {
      "client tried to connect.",
      "The \"refusals\" field of `sotto status -o json` lists each peer with an error code. Look "
      "up the codes with `sotto explain CODE`."},
-    {"PROCESS_START_FAILED", "A child process or a thread could not be started.",
-     "The program is missing or not executable, or the process limit was reached.",
-     "Check the program's path and permissions, and check the process limit with `ulimit -u`."},
+    {"PROCESS_START_FAILED", "A child process, a thread or a file descriptor could not be created.",
+     "The limit on open files or on processes was reached, or the program is missing or not "
+     "executable.",
+     "Check the limit on open files with `ulimit -n`, and on processes with `ulimit -u`. For a "
+     "child process, also check the program's path and permissions."},
     {"RELOAD_FAILED", "The reload failed, and the node keeps its previous configuration.",
      "The new configuration or a certificate is invalid.",
      "Run `sotto config check`, fix the errors, and reload again."},

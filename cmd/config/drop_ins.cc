@@ -32,9 +32,11 @@ DropIns FindDropIns(const std::string& folder) {
   DropIns out;
   if (open_folder == nullptr) {
     if (errno == ENOENT || errno == ENOTDIR) return out;
-    out.findings.push_back({FindingLevel::kError, codes::kFileUnreadable, folder,
+    const bool is_limit = errno == EMFILE || errno == ENFILE;
+    out.findings.push_back({FindingLevel::kError,
+                            is_limit ? codes::kProcessStartFailed : codes::kFileUnreadable, folder,
                             absl::StrCat("cannot read the directory: ", std::strerror(errno)),
-                            absl::StrCat("chmod go+rx ", folder)});
+                            is_limit ? "ulimit -n" : absl::StrCat("chmod go+rx ", folder)});
     return out;
   }
   while (const dirent* entry = readdir(open_folder.get())) {

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <mutex>
 #include <set>
 #include <utility>
 
@@ -28,10 +29,10 @@ bool IsLinkLocal(const Endpoint& ip) {
   return !IsV4(ip) && ip.ip[0] == 0xfe && (ip.ip[1] & 0xc0) == 0x80;
 }
 
-std::vector<HostView::Address> InterfaceAddresses() {
+std::vector<HostView::Address> UsableAddresses(const std::vector<InterfaceEntry>& entries) {
   const FlaggedAddresses flagged = ReadFlaggedAddresses();
   std::vector<HostView::Address> out;
-  for (const InterfaceEntry& entry : ListInterfaces().value_or(std::vector<InterfaceEntry>())) {
+  for (const InterfaceEntry& entry : entries) {
     const std::optional<Endpoint>& ip = entry.ip;
     if (!ip.has_value() || (entry.flags & IFF_UP) == 0) continue;
     if (absl::c_linear_search(flagged.tentative, *ip)) continue;
@@ -41,6 +42,19 @@ std::vector<HostView::Address> InterfaceAddresses() {
          absl::c_linear_search(flagged.virtual_ips, *ip)});
   }
   return out;
+}
+
+// The listing needs a file descriptor. Its failure does not mean that the host has lost its
+// addresses, so the previous result then stays in use.
+std::vector<HostView::Address> InterfaceAddresses() {
+  struct Latest {
+    std::mutex mutex;
+    std::vector<HostView::Address> addresses;
+  };
+  static Latest* const latest = new Latest;
+  const std::lock_guard lock(latest->mutex);
+  if (const auto entries = ListInterfaces()) latest->addresses = UsableAddresses(*entries);
+  return latest->addresses;
 }
 
 std::vector<Endpoint> LookUp(const std::string& host) { return EndpointsOf(ResolveHost(host), 0); }

@@ -48,6 +48,7 @@ constexpr RetryRule kRetryRules[] = {
     {codes::kDbTlsUntrusted, RetryWithin::kService},  // the clock may not be set yet
     {codes::kDiskFull, RetryWithin::kService},
     {codes::kKeyRingFull, RetryWithin::kService},
+    {codes::kProcessStartFailed, RetryWithin::kService},  // other processes may free resources
     {codes::kStateInUse, RetryWithin::kService},
 
     {codes::kAdminFolderUnusable, RetryWithin::kService, kOnlyIfFull},
@@ -87,7 +88,7 @@ absl::Status MarkTemporary(absl::Status status) {
 absl::Status WriteFailure(int error, std::string_view code, std::string_view message) {
   absl::Status status = CodedError(absl::StatusCode::kPermissionDenied, code, message);
   if (error == ENOSPC || error == EDQUOT) status.SetPayload(kDiskFullPayload, absl::Cord("1"));
-  return status;
+  return error == EMFILE || error == ENFILE ? MarkTemporary(status) : status;
 }
 
 }  // namespace sotto

@@ -14,6 +14,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/datagram_batch.h"
+#include "gossip/network/system_limits.h"
 #include "gossip/network/uninherited.h"
 
 namespace sotto {
@@ -52,6 +53,7 @@ asio::ip::address ToAddress(const Endpoint& endpoint) {
 absl::Status BindError(const Endpoint& endpoint, std::string_view protocol, const error_code& ec) {
   const std::string what = absl::StrCat("cannot bind ", std::string(protocol), " ",
                                         ToString(endpoint), ": ", ec.message());
+  if (ec.value() == EMFILE || ec.value() == ENFILE) return FileLimitError();
   if (ec == asio::error::address_in_use) {
     return CodedError(absl::StatusCode::kUnavailable, codes::kAddressInUse, what);
   }

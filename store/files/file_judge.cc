@@ -90,6 +90,12 @@ absl::Status OpenError(const std::string& path, int error) {
     return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                       absl::StrCat(path, ": no such file"));
   }
+  if (error == EMFILE || error == ENFILE) {
+    return AdvisedError(
+        absl::StatusCode::kUnavailable, codes::kProcessStartFailed,
+        absl::StrCat(path, ": cannot open the file: ", ErrorText(error),
+                     ". Raise the limit on open files (LimitNOFILE or `ulimit -n`)"));
+  }
   if (error == ENXIO) {
     return CodedError(absl::StatusCode::kInvalidArgument, codes::kFileNotRegular,
                       absl::StrCat(path, ": is a socket or a device, not a regular file"));

@@ -93,7 +93,9 @@ absl::Status WriteError(const std::string& path, int error) {
     return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                       absl::StrCat(path, ": the parent directory does not exist"));
   }
-  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnwritable,
+  const bool is_limit = error == EMFILE || error == ENFILE;
+  return CodedError(is_limit ? absl::StatusCode::kUnavailable : absl::StatusCode::kPermissionDenied,
+                    codes::kFileUnwritable,
                     absl::StrCat(path, ": cannot write the file: ", ErrorText(error)));
 }
 

@@ -121,7 +121,18 @@ class FileLimitTest(unittest.TestCase):
                 return self.assertIn("Raise the limit on open files", " ".join(errors.split()))
             errors += self.cluster.log(name)
             self.assertGreater(process.returncode, 0, self.cluster.log(name))
+            self.assertNotRegex(self.cluster.log(name), "FILE_UNREADABLE|ADDRESS_NOT_LOCAL")
         return self.fail(errors)
+
+    def test_the_node_does_not_report_its_address_as_lost(self):
+        self.cluster.start("a")
+        pid = self.cluster.pid("a")
+        usual = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+        in_use = len(os.listdir(f"/proc/{pid}/fd"))
+        for free in 3, 2, 1:  # the request's connection takes one
+            resource.prlimit(pid, resource.RLIMIT_NOFILE, (in_use + free, usual[1]))
+            self.assertNotIn("ADVERTISE_UNREACHED", self.cluster.attempt("a", "status").stdout)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, usual)
 
     def test_a_start_of_sottod_fails_with_an_error(self):
         self.raise_limit_until_it_runs([BUILT.sottod, "--config", self.cluster.config("a")])
