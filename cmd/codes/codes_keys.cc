@@ -88,10 +88,10 @@ constexpr CodeInfo kKeysPages[] = {
      "In pgbouncer.ini, set pool_mode to transaction or session, and add any rejected parameter "
      "to ignore_startup_parameters."},
     {"DB_READ_ONLY", "The database is read-only.",
-     "For SQLite, this user cannot write to the file or its directory. A database server may be a "
-     "standby or in read-only mode.",
-     "For SQLite, check the permissions and run `chown sotto: FILE`. For a server, put the "
-     "primary in store.url, or list all servers, as in postgres://sotto@db1,db2/app."},
+     "The server is a standby or in read-only mode, or this user cannot write to the SQLite file "
+     "or its directory.",
+     "For a server, make it writable or put the primary in store.url. For SQLite, check the "
+     "permissions and run `chown sotto: FILE`."},
     {"DB_REFUSED", "The connection to the database server was refused.",
      "The server is not running, is starting or stopping, or listens on another port or socket. If "
      "other hosts can connect, a firewall probably rejects this host's connections.",

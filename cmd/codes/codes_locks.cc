@@ -56,14 +56,11 @@ constexpr CodeInfo kLockPages[] = {
      "Check `sotto services` and `ip address`. Nothing is wrong if you drained the service."},
     {"LOCK_NO_MAJORITY",
      "No majority of the lock voters is available, or the database cannot grant locks.",
-     "With voters, most of them are down, cut off from this node, or cannot write to their disks "
-     "in time. They need UDP to this node. With locks.granted_by = \"database\", the database is "
-     "unreachable or read-only, two of its servers are writable, its writes hang, its table lacks "
-     "the primary key, or some members lack this setting. After a change to this setting, nodes "
-     "also wait 60 s for earlier leases to expire.",
+     "Whatever grants the locks is down, is cut off from this node, or cannot write in time. After "
+     "a change to locks.granted_by, nodes also wait 60 s for earlier leases to expire.",
      "Run `sotto status` to see the cause. Repair the voters or the database if they have failed. "
-     "If the cluster has voters and most are permanently lost, see `sotto lock voters reset "
-     "--help`."},
+     "Voters need UDP to this node. If the cluster has voters and most are permanently lost, see "
+     "`sotto lock voters reset --help`."},
     {"LOCK_NO_VOTERS", "No lock voters have been named.",
      "Locks are not set up in this cluster, or the members that know the voters are unreachable.",
      "On a shared database, set locks.granted_by = \"database\" (docs/replicas.md). Otherwise, "

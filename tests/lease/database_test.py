@@ -262,6 +262,8 @@ class SingleReplicaTest(unittest.TestCase):
         done = wait_for("a warning", doctor, details=self.replicas.log_tails)
         self.assertIn("DB_READ_ONLY", done.stdout)
         self.assertEqual(done.returncode, 0)
+        self.assertRegex(self.replicas.attempt(self.name, "status").stdout,
+                         r"\n  database .* DB_READ_ONLY")
 
     def test_locks_do_not_wait_for_the_owner_check_of_the_key_thread(self):
         relay = self.replicas.relays[0]

@@ -131,8 +131,8 @@ constexpr SetupAdvice kRows[] = {
      "key from a member: docs/manual-setup.md. Set store.create = true only on the first node of a "
      "new cluster."},
     {kServerStore, codes::kDbReadOnly,
-     "During a failover, wait: the node retries by itself. Otherwise, put the primary in "
-     "store.url, or list all servers, as in postgres://sotto@db1,db2/app."},
+     "During a failover, wait: the node retries by itself. Otherwise, make the server writable, "
+     "or put the primary in store.url."},
     {kServerStore, codes::kDbLocked,
      "Find the session and finish its transaction. Use pg_stat_activity for PostgreSQL, or SHOW "
      "PROCESSLIST for MySQL."},
@@ -148,8 +148,9 @@ constexpr SetupAdvice kRows[] = {
      "other."},
     // If members lack the setting, the message itself names them and the setting.
     {kDatabaseLocks, codes::kLockNoMajority,
-     "Run `sotto status` to see the cause. If the database has failed, repair it. Locks resume by "
-     "themselves once the cause is gone.",
+     "Run `sotto status` to see the cause. If the database has failed, repair it. It needs exactly "
+     "one writable server, and the table needs its primary key. Locks resume by themselves once "
+     "the cause is gone.",
      "Locks resume by themselves once the cause is gone. To check, run this on $1",
      "sotto lock ls"},
     {kDatabaseLocks, codes::kLockLost,

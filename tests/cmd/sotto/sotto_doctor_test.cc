@@ -95,6 +95,22 @@ class DoctorTest : public ::testing::Test {
   FakeDaemon daemon_{dir_.File("admin.sock")};
 };
 
+TEST_F(DoctorTest, TheKeyCheckIsNotOkDuringAKeySplit) {
+  FakeDaemon daemon(dir_.File("split"));
+  daemon.Answer("GET /v1/status", R"({"schema":"sotto.status/1","data":{"health":"critical",
+      "ready":true,"findings":[{"code":"KEY_SPLIT","level":"red","text":"split by keys"}]}})");
+  daemon.Answer("GET /v1/keys/status?ask=1", R"({"schema":"sotto.key_status/1","data":{}})");
+  const RunResult result = RunSotto({"--target", dir_.File("split"), "--config",
+                                     dir_.File("none.toml"), "doctor", "--only", "key"});
+  EXPECT_TRUE(Has(result.out, "KEY_SPLIT: split by keys")) << result.out << result.err;
+}
+
+TEST_F(DoctorTest, ASkippedMtuCheckMentionsNoLogLine) {
+  const RunResult result = CheckMtuOf({"dead"});
+  EXPECT_TRUE(Has(result.out, "skip")) << result.out;
+  EXPECT_FALSE(Has(result.out, "stream_refused")) << result.out;
+}
+
 TEST_F(DoctorTest, ReportsProblemsWithAdvice) {
   const RunResult all = Run({"doctor"});
   EXPECT_EQ(all.exit, 1) << all.err;

@@ -199,6 +199,14 @@ TEST_F(Golden, AQueryEndsWithTheCodeOfItsOutcome) {
   }
 }
 
+TEST_F(Golden, AReceivedButUnansweredQueryDoesNotBlameTheNetwork) {
+  FakeDaemon daemon(dir_.File("q"));
+  daemon.AnswerStream("POST /v1/query", {Summary(1, 1, 0, "")});
+  const std::string err = RunSotto({"--target", dir_.File("q"), "query", "load"}).err;
+  EXPECT_NE(err.find("Check the handler or the application"), std::string::npos) << err;
+  EXPECT_EQ(err.find("sotto reach"), std::string::npos) << err;
+}
+
 TEST_F(Golden, WhatIsSaidComesFromAWordAFileOrStandardInput) {
   const auto sent = [&](const std::vector<std::string>& args, const std::string& in = "") {
     RunOptions options;

@@ -145,6 +145,14 @@ class Doctor {
     return *status_;
   }
 
+  const api::Finding* FindInStatus(std::string_view code) {
+    if (!DaemonStatus().ok()) return nullptr;
+    for (const api::Finding& one : *DaemonStatus()->data.findings) {
+      if (one.code == code) return &one;
+    }
+    return nullptr;
+  }
+
   Finding LookAtConfig() {
     const bool has_file = !context_.HasReplicaVariables();
     const std::string path = has_file ? context_.ConfigPath() : "the replica's configuration";
@@ -332,7 +340,7 @@ class Doctor {
     }
     std::ranges::sort(untested);
     if (!untested.empty()) finding.text += "; could not test " + JoinWords(untested);
-    if (reached > 0) {
+    if (reached > 0 && finding.level != Level::kSkipped) {
       finding.remark =
           "Each tested member logs this test once, as stream_refused with TLS_PEER_CLOSED. That "
           "line is harmless.";
@@ -406,6 +414,10 @@ class Doctor {
       if (is_behind) behind.push_back(member.name);
     }
     if (behind.empty()) {
+      // The members on the other side of a split do not count as live.
+      if (const api::Finding* split = FindInStatus(codes::kKeySplit)) {
+        return {Level::kWarning, FindingLine(*split), RemedyLine(*split), split->code};
+      }
       return {Level::kOk, "all live members encrypt with key " + data.active.id, {}};
     }
     return {Level::kWarning,

@@ -15,6 +15,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
@@ -87,7 +88,12 @@ std::string KeyInUseText(const api::KeyInUse& key) {
 std::string StoreText(const api::Status& data) {
   const api::StoreStatus& store = data.store;
   std::string text = store.url;
-  if (store.ok) {
+  const bool is_read_only = std::ranges::any_of(*data.findings, [](const api::Finding& one) {
+    return one.local && one.code == codes::kDbReadOnly;
+  });
+  if (store.ok && is_read_only) {
+    text += absl::StrCat("  ", codes::kDbReadOnly, " (see below)");
+  } else if (store.ok) {
     text += "  ok";
     if (const auto ms = store.read_ms) text += ", " + HumanDuration(*ms / 1e3);
   } else {

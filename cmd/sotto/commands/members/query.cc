@@ -86,6 +86,10 @@ class Asking {
     if (data.acked > 0) {
       complaint.Add("state",
                     std::to_string(data.acked) + " of them received the query but sent no answer.");
+      complaint.Add("do",
+                    "Check the handler or the application that answers this query on those "
+                    "members. If it is slow, use a longer --timeout.");
+      if (data.acked >= expected) return context_.Fail(complaint);
     }
     return context_.Fail(complaint.Add("do",
                                        "Run `sotto members` to see which members are alive, and "
