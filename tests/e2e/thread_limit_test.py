@@ -129,7 +129,7 @@ class FileLimitTest(unittest.TestCase):
         pid = self.cluster.pid("a")
         usual = resource.prlimit(pid, resource.RLIMIT_NOFILE)
         in_use = len(os.listdir(f"/proc/{pid}/fd"))
-        for free in 3, 2, 1:  # the request's connection takes one
+        for free in 2, 1, 0:
             resource.prlimit(pid, resource.RLIMIT_NOFILE, (in_use + free, usual[1]))
             self.assertNotIn("ADVERTISE_UNREACHED", self.cluster.attempt("a", "status").stdout)
         resource.prlimit(pid, resource.RLIMIT_NOFILE, usual)
