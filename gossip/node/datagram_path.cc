@@ -229,6 +229,18 @@ void DatagramPath::RequestCertificates(const Statement& from, const std::vector<
 
 // ---- sending ------------------------------------------------------------------------------------
 
+void DatagramPath::OnStateChanged(const StateDocument& document) {
+  if (!context_.reached().NoteState(document)) return;
+  const std::optional<MemberInfo> member = context_.protocol().Find(document.member);
+  const StatementRef alive =
+      member ? context_.protocol().FindBoot(member->claims->boot_id) : nullptr;
+  const Endpoint* address = alive ? AddressOf(*alive) : nullptr;
+  if (address == nullptr) return;
+  const std::optional<Ping> challenge =
+      context_.reached().Challenge(SteadyNow(), document.member, *address);
+  if (challenge) Send(*alive, EncodePacket({{*challenge}, {}}), false);
+}
+
 const Endpoint* DatagramPath::AddressOf(const Statement& member) const {
   const std::vector<Endpoint>& addresses = member.alive->addresses;
   const auto found = absl::c_find_if(

@@ -51,6 +51,8 @@ class DatagramPath {
 
   void Receive(const Endpoint& from, std::span<const uint8_t> datagram);
   void Perform(const SendPacket& action);
+  // Challenges a member that has begun to offer a service (reached_addresses.h).
+  void OnStateChanged(const StateDocument& document);
   // Drops expired certificate requests and penalties.
   void Expire(Instant now);
   int64_t ClockSkewS(const std::vector<MemberInfo>& members) const;

@@ -54,7 +54,10 @@ struct ActionRouter {
     parts.bus.driver().OnLeft();
     parts.commands.Perform(action);
   }
-  void operator()(const StateChanged& action) const { parts.state.Perform(action); }
+  void operator()(const StateChanged& action) const {
+    parts.state.Perform(action);
+    parts.datagrams.OnStateChanged(action.document);
+  }
   void operator()(const StateReady& action) const {
     parts.bus.driver().OnStateReady(action.ready);
     parts.state.Perform(action);

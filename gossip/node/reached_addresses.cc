@@ -4,6 +4,7 @@
 
 #include "absl/status/statusor.h"
 #include "crypto/secure_random.h"
+#include "gossip/state/service.h"
 
 namespace sotto {
 namespace {
@@ -28,7 +29,26 @@ std::optional<Ping> ReachedAddresses::NoteReceived(Instant now, const std::strin
       return std::nullopt;
     }
   }
-  if (is_open && now < open->second.sent + kChallengePause) return std::nullopt;
+  if (offering_.contains(member)) return Challenge(now, member, address);
+  unchallenged_.insert(member);
+  return std::nullopt;
+}
+
+bool ReachedAddresses::NoteState(const StateDocument& document) {
+  if (document.entries == nullptr) return false;
+  const auto first = document.entries->lower_bound(kServiceKeyPrefix);
+  if (first == document.entries->end() || !first->first.starts_with(kServiceKeyPrefix)) {
+    return false;
+  }
+  offering_.insert(document.member);
+  return unchallenged_.erase(document.member) > 0;
+}
+
+std::optional<Ping> ReachedAddresses::Challenge(Instant now, const std::string& member,
+                                                const Endpoint& address) {
+  if (AddressOf(member) == Endpoint{address.ip, 0}) return std::nullopt;
+  const auto open = challenges_.find(member);
+  if (open != challenges_.end() && now < open->second.sent + kChallengePause) return std::nullopt;
   const absl::StatusOr<uint64_t> nonce = RandomSeed64();
   if (!nonce.ok()) return std::nullopt;
   challenges_[member] = {*nonce, address, now};
@@ -44,6 +64,8 @@ void ReachedAddresses::Expire(Instant now,
                               const std::function<bool(const std::string&)>& is_known) {
   std::erase_if(challenges_,
                 [now](const auto& entry) { return now >= entry.second.sent + kChallengePause; });
+  std::erase_if(offering_, std::not_fn(is_known));
+  std::erase_if(unchallenged_, std::not_fn(is_known));
   std::erase_if(addresses_, [&is_known](const auto& entry) { return !is_known(entry.first); });
 }
 

@@ -4,7 +4,8 @@
 // A member is reached at an address if it completes a TLS handshake that this node dialed there. It
 // is also reached if it acknowledges a challenge, which is a ping with a secret nonce that is sent
 // once and only to that address. The protocol's pings prove nothing: their nonces are predictable,
-// and also travel over TCP and through relays.
+// and also travel over TCP and through relays. Only members that offer a service are challenged,
+// because only service checks need the address.
 // Ownership: a value. Threads: the node's strand. Errors: none.
 #ifndef SOTTO_GOSSIP_NODE_REACHED_ADDRESSES_H_
 #define SOTTO_GOSSIP_NODE_REACHED_ADDRESSES_H_
@@ -13,12 +14,14 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
 #include "gossip/protocol/messages.h"
+#include "gossip/protocol/state/document.h"
 
 namespace sotto {
 
@@ -28,6 +31,10 @@ class ReachedAddresses {
   // must send there, if `packet` is from that address and the member is not reached there.
   std::optional<Ping> NoteReceived(Instant now, const std::string& member, const Endpoint& address,
                                    const Endpoint& from, const Packet& packet);
+  // Returns true if the member has begun to offer a service, and a challenge to it was left out.
+  bool NoteState(const StateDocument& document);
+  // Returns a ping that the caller must send to `address`, unless one is open or has succeeded.
+  std::optional<Ping> Challenge(Instant now, const std::string& member, const Endpoint& address);
   // `on_reached` runs whenever a member is reached at a new address.
   void SetListener(std::function<void()> on_reached) { on_reached_ = std::move(on_reached); }
   void NoteReached(const std::string& member, const Endpoint& address);
@@ -38,13 +45,15 @@ class ReachedAddresses {
   std::optional<Endpoint> AddressOf(const std::string& member) const;
 
  private:
-  struct Challenge {
+  struct OpenChallenge {
     uint64_t nonce = 0;
     Endpoint to;
     Instant sent;
   };
 
-  std::map<std::string, Challenge> challenges_;
+  std::set<std::string> offering_;
+  std::set<std::string> unchallenged_;  // heard from, without a service
+  std::map<std::string, OpenChallenge> challenges_;
   std::map<std::string, Endpoint> addresses_;
   std::function<void()> on_reached_ = [] {};
 };

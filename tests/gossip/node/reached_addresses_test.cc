@@ -10,6 +10,14 @@ namespace {
 
 class ReachedAddressesTest : public testing::Test {
  protected:
+  ReachedAddressesTest() {
+    for (const char* member : {"a", "b"}) NoteState(member, "_sotto/service/web");
+  }
+
+  bool NoteState(const std::string& member, const std::string& key) {
+    return reached_.NoteState({member, 1, std::make_shared<StateEntries>(StateEntries{{key, ""}})});
+  }
+
   // The member advertises the address that its ack comes from.
   std::optional<Ping> ReceiveAck(const std::string& member, const Endpoint& from, uint64_t nonce) {
     return reached_.NoteReceived(now_, member, from, from, {{Ack{.nonce = nonce}}, {}});
@@ -35,6 +43,15 @@ TEST_F(ReachedAddressesTest, OnlyTheMembersAckOfItsChallengeCounts) {
   EXPECT_TRUE(reached_.AddressOf("a"));
   reached_.Expire(now_, [](const std::string&) { return false; });
   EXPECT_FALSE(reached_.AddressOf("a"));
+}
+
+TEST_F(ReachedAddressesTest, AMemberIsChallengedOnlyOnceItOffersAService) {
+  EXPECT_FALSE(ReceiveAck("c", own_, 7));
+  EXPECT_FALSE(NoteState("c", "color"));
+  EXPECT_FALSE(ReceiveAck("c", own_, 8));
+  EXPECT_TRUE(NoteState("c", "_sotto/service/web"));
+  ReceiveAck("c", own_, reached_.Challenge(now_, "c", own_).value().nonce);
+  EXPECT_TRUE(reached_.AddressOf("c"));
 }
 
 TEST_F(ReachedAddressesTest, AChallengeToOneAddressProvesNoOther) {
