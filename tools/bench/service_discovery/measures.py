@@ -193,8 +193,11 @@ def dns_delays(cluster: ServiceCluster, changes: int) -> list[float]:
     Each node has 64 instances. The queries are 5 ms apart, so one in twenty follows a change.
     """
     _offer_others(cluster, 63)
-    _offer_everywhere(cluster)
     count = len(cluster.names)
+    # A reply holds only some of these addresses, so the API shows when all have arrived.
+    for node in range(count):
+        post(cluster, node, "/v1/services", {"name": "web", "port": 8080})
+    wait_for("the first node answers", lambda: cluster.resolve(0, "web"))
     wait_for("the first node has all instances",
              lambda: len(cluster.data(0, "services")) == 64 * count)
     times = []
