@@ -454,7 +454,7 @@ class MixedSettingsTest(unittest.TestCase):
         replicas.wait_for_current()
         done = replicas.attempt(name, "lock", "job", "--ttl", "2s", "--no-wait", "--", "true")
         self.assertIn("LOCK_NO_MAJORITY", done.stderr)
-        self.assertRegex(replicas.call(1, "leases")["problem"], f"{voter}$")
+        self.assertRegex(replicas.call(1, "leases")["problem"], rf"{voter}\. ")
 
 
 class SurfacesTest(unittest.TestCase):
