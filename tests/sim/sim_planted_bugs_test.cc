@@ -269,7 +269,7 @@ constexpr PlantedBug kPlantedBugs[] = {
     {"Job", FindFailure<Job>, Bug::kTrustsOnLost, 14, "two nodes ran the job"},
     {"Counter", FindFailure<Counter>, Bug::kOmitsDeadMembers, 1, "the counter decreased"},
     {"Counter", FindFailure<Counter>, Bug::kRestartsAtZero, 1, "RunUntilAll timed out"},
-    {"Replica", FindFailure<Replica>, Bug::kAssumesOrderBetweenSenders, 3, "the version decreased"},
+    {"Replica", FindFailure<Replica>, Bug::kAssumesOrderBetweenSenders, 7, "the version decreased"},
     {"Replica", FindFailure<Replica>, Bug::kIgnoresGaps, 7, "RunUntilAll timed out"},
     {"Account", FindFailure<Account>, Bug::kRetryAppliesTwice, 1, "a transfer was applied twice"},
     {"PeerList", FindFailure<PeerList>, Bug::kIgnoresLeft, 1, "the list stays wrong"},
