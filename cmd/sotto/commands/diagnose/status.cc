@@ -98,7 +98,7 @@ std::string StoreText(const api::Status& data) {
     if (const auto ms = store.read_ms) text += ", " + HumanDuration(*ms / 1e3);
   } else {
     const bool is_below = std::ranges::any_of(*data.findings, [&](const api::Finding& one) {
-      return one.local && one.code == store.code && absl::StrContains(one.text, store.message);
+      return one.local && one.code == store.code;
     });
     text += "  " + store.code + (is_below ? " (see below)" : ": " + store.message);
   }
