@@ -91,7 +91,7 @@ class Zone {
   bool is_partial_;
 };
 
-// The only service that can have records of its own at `name`. It need not exist. This function and
+// The only service whose zone can hold records for `name`. It need not exist. This function and
 // the next take a name without the suffix "service".
 std::string_view ServiceOf(std::span<const std::string> name);
 // Whether instances of any service can create the name: an SRV target, or a parent such as "_tcp".
