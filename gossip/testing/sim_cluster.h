@@ -30,7 +30,7 @@
 #include "gossip/cluster.h"
 #include "gossip/lease/leases.h"
 #include "gossip/node.h"
-#include "gossip/protocol/bus/frames.h"
+#include "gossip/protocol/bus/bus_limits.h"
 
 namespace sotto::sim {
 class Network;

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "gossip/base/time.h"
+#include "gossip/protocol/bus/bus_limits.h"
 
 namespace sotto::bus {
 
@@ -29,14 +30,6 @@ inline constexpr size_t kSendMessagesMax = 256;
 inline constexpr size_t kSendBytesMax = size_t{16} << 20;
 inline constexpr size_t kSendMessagesTotalMax = 16 * kSendMessagesMax;
 inline constexpr size_t kSendBytesTotalMax = 4 * kSendBytesMax;
-
-// Simulations make these small, so that every limit is reached.
-struct Limits {
-  size_t queue_bytes = size_t{8} << 20;         // unacknowledged topic messages for one member
-  size_t batch_bytes = size_t{64} << 10;        // a larger message is sent in its own batch
-  size_t write_bytes = size_t{256} << 10;       // for one stream in one step; also forces an Ack
-  size_t subscriber_bytes = size_t{128} << 20;  // unread by all local subscriptions together
-};
 
 // Consecutive messages. A batch without messages only advances the sequence.
 struct Batch {

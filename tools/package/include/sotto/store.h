@@ -4,9 +4,5 @@
 #define SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_
 
 #include "cmd/agent/node_files.h"
-#include "store/cluster_key.h"
-#include "store/files/file_rules.h"
-#include "store/files/node_state.h"
-#include "store/open_store.h"
 
 #endif  // SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_
