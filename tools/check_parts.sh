@@ -149,7 +149,8 @@ check_asan() {
 # A race takes two threads: those of a node, or of the HTTP server.
 check_tsan() {
   local threaded
-  mapfile -t threaded < <(query 'kind(_test, rdeps(//tests/..., set(//gossip:node //cmd/http)))
+  mapfile -t threaded < <(query 'kind(_test,
+    rdeps(//tests/..., set(//gossip:node //gossip/server/http)))
     except attr(tags, "notsan|python", //tests/...)')
   tests "tests, tsan" 7200 --config=tsan "$(clang_flag)" "${threaded[@]}"
 }

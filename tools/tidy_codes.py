@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that each code has one constant and one page in cmd/codes/codes_*.cc.
+"""Checks that each code has one constant and one page in gossip/server/codes/codes_*.cc.
 
   tools/tidy_codes.py        exit 1 if there are findings
 
@@ -39,7 +39,7 @@ PAGE = re.compile(r'^\s*\{\s*"([A-Za-z0-9_]+)",', re.M)
 def pages(root=ROOT):
     """The codes that have a page, each as often as it has one."""
     codes = []
-    for path in sorted(glob.glob(os.path.join(root, "cmd/codes/codes_*.cc"))):
+    for path in sorted(glob.glob(os.path.join(root, "gossip/server/codes/codes_*.cc"))):
         with open(path, encoding="utf-8") as file:
             codes += PAGE.findall(file.read())
     return codes
@@ -52,7 +52,7 @@ def used(root=ROOT):
         for path in sorted(glob.glob(os.path.join(root, folder, "**", "*.cc"), recursive=True)
                            + glob.glob(os.path.join(root, folder, "**", "*.h"), recursive=True)):
             name = os.path.relpath(path, root)
-            if name.startswith("cmd/codes/") or name == CONSTANTS:
+            if name.startswith("gossip/server/codes/") or name == CONSTANTS:
                 continue
             with open(path, encoding="utf-8") as file:
                 text = COMMENT.sub("", file.read())
@@ -80,7 +80,7 @@ def check(root=ROOT):
     have = pages(root)
     for code in sorted(set(have)):
         if have.count(code) > 1:
-            yield "cmd/codes/codes_*.cc", f"{code} has {have.count(code)} pages"
+            yield "gossip/server/codes/codes_*.cc", f"{code} has {have.count(code)} pages"
     with open(os.path.join(root, CONSTANTS), encoding="utf-8") as file:
         declared = set(re.findall(r'"(\w+)";', file.read()))
     for code in sorted(declared ^ {code for code in have if code.isupper()}):
@@ -89,7 +89,7 @@ def check(root=ROOT):
         if code.isupper():
             yield place, f"use a constant of {CONSTANTS} for {code}"
         elif code not in have:
-            yield place, f"{code} has no page in cmd/codes/codes_*.cc"
+            yield place, f"{code} has no page in gossip/server/codes/codes_*.cc"
 
 
 def main():

@@ -17,13 +17,13 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/config/schema.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/config/schema.h"
 #include "store/cluster_key.h"
 #include "store/open_store.h"
 #include "store/systems_table.h"

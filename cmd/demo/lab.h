@@ -24,11 +24,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/demo/process.h"
 #include "cmd/demo/relay.h"
 #include "crypto/pki/authority.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto {
 

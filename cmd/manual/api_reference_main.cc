@@ -2,8 +2,8 @@
 #include <iostream>
 #include <string_view>
 
-#include "cmd/api/json_text.h"
-#include "cmd/api/spec/spec.h"
+#include "gossip/server/api/json_text.h"
+#include "gossip/server/api/spec/spec.h"
 
 int main(int argc, char** argv) {
   const std::string_view file = argc == 2 ? argv[1] : "";

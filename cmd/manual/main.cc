@@ -3,8 +3,8 @@
 #include <iostream>
 #include <string>
 
-#include "cmd/config/config.h"
 #include "cmd/manual/pages.h"
+#include "gossip/server/config/config.h"
 
 int main(int argc, char** argv) {
   if (argc != 2) {

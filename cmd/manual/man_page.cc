@@ -2,7 +2,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/version.h"
+#include "gossip/server/program/version.h"
 
 namespace sotto {
 namespace {

@@ -6,15 +6,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "cmd/config/config.h"
-#include "cmd/config/reference.h"
-#include "cmd/config/schema.h"
 #include "cmd/manual/man_page.h"
 #include "cmd/sotto/cli.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/exit_code.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sottod/command_line.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/config/reference.h"
+#include "gossip/server/config/schema.h"
 
 namespace sotto {
 namespace {

@@ -7,12 +7,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/findings/setup_advice.h"
-#include "cmd/codes/codes.h"
 #include "cmd/sotto/cli.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sottod/command_line.h"
+#include "gossip/agent/findings/setup_advice.h"
+#include "gossip/server/codes/codes.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

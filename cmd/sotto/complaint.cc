@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "cmd/codes/codes.h"
 #include "cmd/sotto/context.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
+#include "gossip/server/codes/codes.h"
 
 namespace sotto::cli {
 namespace {

@@ -13,10 +13,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "cmd/api/client/advice.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/config/config.h"
-#include "cmd/config/replica_settings.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/json_text.h"
@@ -24,6 +20,10 @@
 #include "cmd/sotto/run_lock_file.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/advice.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/config/replica_settings.h"
 
 namespace sotto::cli {
 namespace {

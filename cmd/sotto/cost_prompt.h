@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/context.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

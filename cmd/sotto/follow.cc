@@ -6,8 +6,8 @@
 #include <thread>
 #include <utility>
 
-#include "cmd/api/client/told_events.h"
 #include "cmd/sotto/complaint.h"
+#include "gossip/server/api/client/told_events.h"
 
 namespace sotto::cli {
 namespace {

@@ -10,9 +10,9 @@
 #include <optional>
 
 #include "absl/status/status.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

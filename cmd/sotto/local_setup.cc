@@ -7,9 +7,9 @@
 #include <system_error>
 #include <vector>
 
-#include "cmd/agent/findings/setup_advice.h"
-#include "cmd/agent/settings.h"
-#include "cmd/config/config.h"
+#include "gossip/agent/findings/setup_advice.h"
+#include "gossip/agent/settings.h"
+#include "gossip/server/config/config.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 

@@ -16,7 +16,7 @@ namespace sotto::cli {
 // The path is empty for a replica without a file.
 std::optional<std::string> EmbeddedConfigPath(const Context& context);
 
-// Replaces the general advice, if the setup has its own (cmd/agent/findings/setup_advice.h).
+// Replaces the general advice, if the setup has its own (gossip/agent/findings/setup_advice.h).
 Complaint WithSetupAdvice(const Context& context, Complaint complaint);
 
 }  // namespace sotto::cli

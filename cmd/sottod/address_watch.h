@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/config/own_address.h"
+#include "gossip/server/config/own_address.h"
 
 namespace sotto {
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/config/config.h"
-#include "cmd/version.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/program/version.h"
 #include "store/files/typed_path.h"
 
 namespace sotto {

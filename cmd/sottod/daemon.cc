@@ -21,19 +21,19 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/agent_admin.h"
-#include "cmd/agent/findings/daemon.h"
-#include "cmd/agent/groups/member_rule_option.h"
-#include "cmd/server/server.h"
-#include "cmd/server/server_core.h"
-#include "cmd/server/server_host.h"
 #include "cmd/sottod/end_guard.h"
 #include "cmd/sottod/lookup_servers.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/start_guard.h"
+#include "gossip/agent/agent_admin.h"
+#include "gossip/agent/findings/daemon.h"
+#include "gossip/agent/groups/member_rule_option.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
+#include "gossip/server/server.h"
+#include "gossip/server/server_core.h"
+#include "gossip/server/server_host.h"
 #include "store/files/node_state.h"
 
 namespace sotto {

@@ -9,10 +9,10 @@
 
 #include <memory>
 
-#include "cmd/config/config.h"
-#include "cmd/server/log/log.h"
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/log/log.h"
 
 namespace sotto {
 

@@ -10,10 +10,10 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/server/start_checks.h"
 #include "cmd/sottod/process.h"
-#include "cmd/start_exit.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/server/program/start_exit.h"
+#include "gossip/server/start_checks.h"
 
 namespace sotto {
 namespace {

@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-#include "cmd/config/config.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto {
 

@@ -5,17 +5,17 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "cmd/agent/findings/daemon.h"
-#include "cmd/config/http_bind.h"
-#include "cmd/http/http_listener.h"
-#include "cmd/server/server_sockets.h"
-#include "cmd/server/services/state_access.h"
 #include "cmd/sottod/dns/zone_source.h"
+#include "gossip/agent/findings/daemon.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
+#include "gossip/server/config/http_bind.h"
+#include "gossip/server/http/http_listener.h"
+#include "gossip/server/server_sockets.h"
+#include "gossip/server/services/state_access.h"
 
 namespace sotto {
 namespace {

@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/agent/agent.h"
-#include "cmd/config/config.h"
-#include "cmd/server/log/log.h"
 #include "cmd/sottod/consul/server.h"
 #include "cmd/sottod/dns/server.h"
+#include "gossip/agent/agent.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/log/log.h"
 
 namespace sotto {
 

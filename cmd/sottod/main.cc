@@ -12,22 +12,22 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/config/check_config.h"
-#include "cmd/config/config.h"
-#include "cmd/config/replica_settings.h"
-#include "cmd/journal.h"
-#include "cmd/server/advice.h"
-#include "cmd/server/log/log.h"
-#include "cmd/server/log/outbox.h"
-#include "cmd/server/start_checks.h"
 #include "cmd/sottod/command_line.h"
 #include "cmd/sottod/daemon.h"
 #include "cmd/sottod/file_wait.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
-#include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/server/advice.h"
+#include "gossip/server/config/check_config.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/config/replica_settings.h"
+#include "gossip/server/log/log.h"
+#include "gossip/server/log/outbox.h"
+#include "gossip/server/program/journal.h"
+#include "gossip/server/program/start_exit.h"
+#include "gossip/server/start_checks.h"
 
 namespace sotto {
 namespace {

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "cmd/config/config.h"
 #include "cmd/sottod/address_watch.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/log.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto {
 

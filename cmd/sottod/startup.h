@@ -8,10 +8,11 @@ namespace sotto {
 
 // Exit codes of the daemon: part of its interface.
 enum DaemonExit : int {
-  kExitOk = 0,          // told to end, and said goodbye
-  kExitFailed = 1,      // a fault in the program, or ended before the goodbye was said
-  kExitUsage = 2,       // the command line
-  kExitTryAgain = 75,   // something is in use, away or not there yet: cmd/start_exit.h
+  kExitOk = 0,      // told to end, and said goodbye
+  kExitFailed = 1,  // a fault in the program, or ended before the goodbye was said
+  kExitUsage = 2,   // the command line
+  kExitTryAgain =
+      75,  // something is in use, away or not there yet: gossip/server/program/start_exit.h
   kExitBadConfig = 78,  // a start with the same settings would fail again
 };
 

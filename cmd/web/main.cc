@@ -13,11 +13,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/journal.h"
 #include "cmd/openssl_config.h"
 #include "cmd/service_manager.h"
-#include "cmd/start_exit.h"
-#include "cmd/version.h"
 #include "cmd/web/reload_signal.h"
 #include "cmd/web/web_advice.h"
 #include "cmd/web/web_server.h"
@@ -26,6 +23,9 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/program/journal.h"
+#include "gossip/server/program/start_exit.h"
+#include "gossip/server/program/version.h"
 #include "store/files/typed_path.h"
 
 extern char** environ;

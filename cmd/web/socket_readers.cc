@@ -8,8 +8,8 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/config/service_user.h"
-#include "cmd/config/user_groups.h"
+#include "gossip/server/config/service_user.h"
+#include "gossip/server/config/user_groups.h"
 
 namespace sotto {
 namespace {

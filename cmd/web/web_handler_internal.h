@@ -17,14 +17,14 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/http/host_names.h"
-#include "cmd/http/http_handler.h"
-#include "cmd/http/http_server.h"
 #include "cmd/web/feed/node_feed.h"
 #include "cmd/web/login_limit.h"
 #include "cmd/web/sessions.h"
 #include "cmd/web/socket_readers.h"
 #include "cmd/web/web_settings.h"
+#include "gossip/server/http/host_names.h"
+#include "gossip/server/http/http_handler.h"
+#include "gossip/server/http/http_server.h"
 
 namespace sotto {
 

@@ -5,10 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/config/http_bind.h"
-#include "cmd/http/http_listener.h"
-#include "cmd/http/http_server.h"
-#include "cmd/http/web_tls.h"
 #include "cmd/web/accounts.h"
 #include "cmd/web/feed/node_feed.h"
 #include "cmd/web/sessions.h"
@@ -19,6 +15,10 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/config/http_bind.h"
+#include "gossip/server/http/http_listener.h"
+#include "gossip/server/http/http_server.h"
+#include "gossip/server/http/web_tls.h"
 
 namespace sotto {
 namespace {

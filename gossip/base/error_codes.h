@@ -1,4 +1,4 @@
-// The stable codes of errors and health findings. Each has a page in cmd/codes/.
+// The stable codes of errors and health findings. Each has a page in gossip/server/codes/.
 //
 // A released code never changes. Add a code only for a problem that has a new remedy.
 #ifndef SOTTO_GOSSIP_BASE_ERROR_CODES_H_

@@ -1,5 +1,5 @@
 // The hosts that a simulated node remembers across a restart. It models an agent's roster
-// (cmd/agent/hosts/known_hosts.h), as far as `standing.minority` depends on it.
+// (gossip/agent/hosts/known_hosts.h), as far as `standing.minority` depends on it.
 //
 // Ownership: the world must outlive it. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_TESTING_SIM_CLUSTER_ROSTER_H_

@@ -24,7 +24,8 @@
 namespace sotto {
 namespace {
 
-// The largest file is a full roster (cmd/agent/hosts/roster.h), with up to 200 bytes for each host.
+// The largest file is a full roster (gossip/agent/hosts/roster.h), with up to 200 bytes for each
+// host.
 constexpr size_t kCheckedFileBytesMax = size_t{32} << 20;
 constexpr char kCorruptSuffix[] = ".corrupt";
 

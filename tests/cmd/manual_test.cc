@@ -7,9 +7,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "cmd/config/reference.h"
 #include "cmd/manual/man_page.h"
 #include "cmd/manual/pages.h"
+#include "gossip/server/config/reference.h"
 #include "tests/cmd/sotto/fake_daemon.h"
 #include "tests/support/read_file.h"
 

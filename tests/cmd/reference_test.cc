@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "cmd/codes/codes.h"
+#include "gossip/server/codes/codes.h"
 
 namespace sotto {
 namespace {

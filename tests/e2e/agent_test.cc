@@ -1,5 +1,5 @@
 // An Agent in this process is a member of a cluster of real daemons.
-#include "cmd/agent/agent.h"
+#include "gossip/agent/agent.h"
 
 #include <fcntl.h>
 #include <gmock/gmock.h>
@@ -19,8 +19,8 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/agent/agent_queries.h"
-#include "cmd/agent/hosts/known_hosts.h"
+#include "gossip/agent/agent_queries.h"
+#include "gossip/agent/hosts/known_hosts.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"

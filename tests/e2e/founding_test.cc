@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/demo/lab.h"
 #include "cmd/demo/process.h"
+#include "gossip/server/api/client/api_client.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/host_network.h"
 #include "tests/support/json_path.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/node_files.h"
+#include "gossip/agent/node_files.h"
 #include "gossip/node.h"
 #include "tests/e2e/own_files.h"
 #include "tests/support/host_network.h"

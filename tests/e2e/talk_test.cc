@@ -7,7 +7,7 @@
 #include <fstream>
 #include <set>
 
-#include "cmd/api/client/api_client.h"
+#include "gossip/server/api/client/api_client.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
 #include "tests/support/wait.h"

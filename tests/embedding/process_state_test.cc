@@ -26,12 +26,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/agent.h"
-#include "cmd/agent/node_files.h"
-#include "cmd/server/server.h"
+#include "gossip/agent/agent.h"
+#include "gossip/agent/node_files.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/subprocess.h"
+#include "gossip/server/server.h"
 #include "tests/support/in_child.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

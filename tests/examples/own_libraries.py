@@ -94,7 +94,7 @@ def build_with_cmake(work: str) -> str:
 def expect_no_system_copy(built: str, prefix: str) -> None:
     """Reads the compiler's list of headers for each object, and asks the dynamic linker."""
     lists = {path: path.read_text() for path in pathlib.Path(built).rglob("*.d")}
-    if not any("cmd/server/server_core.h" in text and "/usr/include/" in text
+    if not any("gossip/server/server_core.h" in text and "/usr/include/" in text
                for text in lists.values()):
         raise Failure(f"{built} has no complete list of the server's headers")
     for path, text in lists.items():

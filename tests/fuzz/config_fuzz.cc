@@ -3,9 +3,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "cmd/config/config.h"
-#include "cmd/config/schema.h"
 #include "gossip/base/check.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/config/schema.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);

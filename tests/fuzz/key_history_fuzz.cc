@@ -5,11 +5,11 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/agent/keys/exchange/key_answers.h"
-#include "cmd/agent/keys/exchange/key_query.h"
-#include "cmd/agent/keys/exchange/passed_key.h"
-#include "cmd/agent/keys/exchange/provenance_exchange.h"
-#include "cmd/agent/keys/revocation/key_ledger.h"
+#include "gossip/agent/keys/exchange/key_answers.h"
+#include "gossip/agent/keys/exchange/key_query.h"
+#include "gossip/agent/keys/exchange/passed_key.h"
+#include "gossip/agent/keys/exchange/provenance_exchange.h"
+#include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/base/check.h"
 
 namespace sotto {

@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/config/toml_text.h"
 #include "cmd/sotto/render/template.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/server/config/toml_text.h"
 
 namespace {
 

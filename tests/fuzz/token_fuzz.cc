@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string>
 
-#include "cmd/agent/enroll/token.h"
 #include "crypto/sha256.h"
+#include "gossip/agent/enroll/token.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 

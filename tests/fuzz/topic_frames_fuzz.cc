@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/api/topics/frames.h"
 #include "gossip/base/check.h"
+#include "gossip/server/api/topics/frames.h"
 
 namespace {
 

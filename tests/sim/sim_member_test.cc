@@ -1,4 +1,5 @@
-// SimCluster::cluster() under faults. tests/cmd/agent/cluster_contract_test.cc has the other cases.
+// SimCluster::cluster() under faults. tests/gossip/agent/cluster_contract_test.cc has the other
+// cases.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

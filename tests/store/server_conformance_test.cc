@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/keys/exchange/join_secrets.h"
+#include "gossip/agent/keys/exchange/join_secrets.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"

@@ -24,7 +24,7 @@ MATCHER(IsOk, negation ? "is an error" : "is OK") {
   return StatusOf(arg).ok();
 }
 
-// Carries this code of cmd/codes/codes.h.
+// Carries this code of gossip/server/codes/codes.h.
 MATCHER_P(HasCode, code, std::string("has the code ") + code) {
   *result_listener << "which is " << StatusOf(arg).ToString();
   return ErrorCode(StatusOf(arg)) == code;

@@ -3,7 +3,7 @@
 label MACs, the CA key transfer, secrets under the CA and joining.
 
 It follows docs/internals/protocol.md and the .proto files, and shares no code with the library.
-tests/cmd/agent/protocol_vectors_test.cc and tests/crypto/ca_secret_test.cc compare the library
+tests/gossip/agent/protocol_vectors_test.cc and tests/crypto/ca_secret_test.cc compare the library
 with the result.
 
     ./make_protocol_vectors.py > protocol.txt

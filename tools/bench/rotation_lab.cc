@@ -11,10 +11,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/keys/keyring/local_keyring.h"
-#include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "crypto/kek/kek.h"
 #include "crypto/secure_random.h"
+#include "gossip/agent/keys/keyring/local_keyring.h"
+#include "gossip/agent/keys/rotation/rotation_plan.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/open_store.h"

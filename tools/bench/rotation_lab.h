@@ -17,7 +17,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/agent/keys/standalone_keys.h"
+#include "gossip/agent/keys/standalone_keys.h"
 #include "gossip/node.h"
 #include "store/cluster_key.h"
 #include "tools/bench/cluster_lab.h"

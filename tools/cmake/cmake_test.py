@@ -91,7 +91,7 @@ def bazel_sources(*targets: str) -> set[str]:
 
 class CMake(unittest.TestCase):
     def test_the_libraries_have_the_sources_of_the_bazel_build(self) -> None:
-        self.assertIn("cmd/agent/agent.cc", cmake_sources("sotto_library"))
+        self.assertIn("gossip/agent/agent.cc", cmake_sources("sotto_library"))
         self.assertEqual(cmake_sources("sotto_library"), bazel_sources("//tools/package:library"))
         self.assertEqual(cmake_sources("sotto_library", "sotto_testing"),
                          bazel_sources("//tools/package:testing"))

@@ -1,11 +1,11 @@
-# sotto::sotto is every source in crypto/, gossip/, store/ and cmd/agent/.
+# sotto::sotto is every source in crypto/, gossip/ and store/, except in server/ and testing/.
 # sotto::testing is gossip/testing/.
 include(CMakePackageConfigHelpers)
 include("${CMAKE_CURRENT_LIST_DIR}/headers.cmake")
 
-sotto_glob(sotto_sources crypto/*.cc gossip/*.cc store/*.cc cmd/agent/*.cc)
+sotto_glob(sotto_sources crypto/*.cc gossip/*.cc store/*.cc)
 sotto_glob(sotto_testing_sources gossip/testing/*.cc)
-list(REMOVE_ITEM sotto_sources ${sotto_testing_sources})
+list(FILTER sotto_sources EXCLUDE REGEX "^gossip/(server|testing)/")
 sotto_write_public_headers("${PROJECT_BINARY_DIR}/include")
 
 add_library(sotto_library STATIC)
@@ -22,7 +22,7 @@ target_link_libraries(sotto_library
   PRIVATE absl::flat_hash_map absl::time OpenSSL::SSL OpenSSL::Crypto protobuf::libprotobuf
           SQLite::SQLite3 Threads::Threads ${CMAKE_DL_LIBS} "$<BUILD_INTERFACE:${sotto_boost}>")
 
-sotto_glob(sotto_protos cmd/*.proto crypto/*.proto gossip/*.proto store/*.proto)
+sotto_glob(sotto_protos crypto/*.proto gossip/*.proto store/*.proto)
 file(MAKE_DIRECTORY "${sotto_generated}")
 set(sotto_message_sources "")
 foreach(proto IN LISTS sotto_protos)

@@ -11,8 +11,7 @@ add_custom_command(
 add_custom_target(sotto_page DEPENDS "${sotto_generated}/page_files.cc")
 
 sotto_glob(sotto_command_sources cmd/*.cc)
-list(FILTER sotto_command_sources EXCLUDE REGEX "^cmd/(agent|manual)/|^cmd/[^/]+/main\\.cc$")
-list(REMOVE_ITEM sotto_command_sources ${sotto_server_sources})
+list(FILTER sotto_command_sources EXCLUDE REGEX "^cmd/manual/|^cmd/[^/]+/main\\.cc$")
 add_library(sotto_commands STATIC "${sotto_generated}/page_files.cc")
 add_dependencies(sotto_commands sotto_page)
 sotto_compile(sotto_commands ${sotto_command_sources})

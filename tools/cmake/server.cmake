@@ -1,8 +1,6 @@
-# sotto::server is cmd/server/, and the modules of cmd/ that it shares with the programs.
+# sotto::server is gossip/server/.
 
-sotto_glob(sotto_server_sources cmd/*.cc)
-list(FILTER sotto_server_sources INCLUDE REGEX "^cmd/((api|codes|config|http|server)/|[^/]+$)")
-list(REMOVE_ITEM sotto_server_sources cmd/service_manager.cc)
+sotto_glob(sotto_server_sources gossip/server/*.cc)
 
 add_library(sotto_server STATIC)
 set_target_properties(sotto_server PROPERTIES EXPORT_NAME server)

@@ -49,7 +49,7 @@ class MessageSearches(unittest.TestCase):
                              ("py", 'retry = "busy" in error.detail')]:
             self.assertIn("searches a message", messages(f"cmd/a.{suffix}", code + "\n")[0])
             self.assertEqual(messages(f"tests/a.{suffix}", code + "\n"), [])
-            self.assertEqual(messages("cmd/api/client/older_daemons.cc", code + "\n"), [])
+            self.assertEqual(messages("gossip/server/api/client/older_daemons.cc", code + "\n"), [])
 
     def test_codes_and_line_breaks_may_be_searched(self):
         for code in ['note.code.starts_with("KEY_");', "error.message.find('\\n');"]:
@@ -153,7 +153,7 @@ class Rooms(unittest.TestCase):
             self.assertEqual(_includes(name, path.replace(".cc", ".h")), [], (name, path))
 
     def test_tests_may_include_all(self):
-        self.assertEqual(_includes("tests/a.cc", "cmd/server/log/log.h"), [])
+        self.assertEqual(_includes("tests/a.cc", "gossip/server/log/log.h"), [])
         self.assertEqual(_includes("gossip/testing/a.cc", "gossip/node.h"), [])
 
 

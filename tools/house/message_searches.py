@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 _PRODUCT = ("cmd/", "crypto/", "gossip/", "store/")
 # The detection of older daemons, and the drivers that classify a database's own messages.
-_EXEMPT = ("cmd/api/client/older_daemons.cc", "store/sql/")
+_EXEMPT = ("gossip/server/api/client/older_daemons.cc", "store/sql/")
 # These only avoid printing another field twice, whatever its wording.
 _REPEATS = ("message.find(finding.fix)", "message.starts_with(finding.where ")
 

@@ -15,19 +15,20 @@ CODE = (".h", ".cc", ".proto", ".bzl", ".bazel", ".py", ".sh")
 
 # Where real time may be read and where a thread may sleep: the shell, the commands, and what tests
 # real daemons. Everything else takes time as a value.
-CLOCKS = ("gossip/base/clock.h", "gossip/network/", "gossip/node", "store/", "cmd/", "crypto/",
-          "tools/", "tests/")
+CLOCKS = ("gossip/base/clock.h", "gossip/network/", "gossip/node", "gossip/agent/",
+          "gossip/server/", "store/", "cmd/", "crypto/", "tools/", "tests/")
 CLOCKS_NOT = ("tests/gossip/protocol",)
-SLEEPS = ("tools/bench/", "cmd/", "store/", "tests/cmd/agent/certs/issuer_rounds", "tests/e2e/",
-          "tests/examples/", "tests/support/wait.h")
+SLEEPS = ("tools/bench/", "cmd/", "gossip/agent/", "gossip/server/", "store/",
+          "tests/gossip/agent/certs/issuer_rounds", "tests/e2e/", "tests/examples/",
+          "tests/support/wait.h")
 # OpenSSL's headers, beside crypto/*.cc and *_internal.h: what speaks TLS, hashes, or measures.
-OPENSSL = ("cmd/openssl_config.cc", "cmd/http/web_tls.cc", "gossip/network/stream_channel.cc",
-           "cmd/server/services/check_tls.cc",
+OPENSSL = ("cmd/openssl_config.cc", "gossip/server/http/web_tls.cc",
+           "gossip/network/stream_channel.cc", "gossip/server/services/check_tls.cc",
            "tests/", "tools/bench/allocations.cc", "tools/bench/openssl_gcm.cc",
            "gossip/network/pipelined_channel.cc", "tools/bench/bus_load/sockets.cc",
            "tools/package/portable_runtime.cc")
 # Headers that may show Asio, Beast or protobuf: the shell's own, which no public one includes.
-HEAVY_HEADERS = ("cmd/server/", "cmd/sottod/", "gossip/network/", "gossip/node/", "tests/",
+HEAVY_HEADERS = ("gossip/server/", "cmd/sottod/", "gossip/network/", "gossip/node/", "tests/",
                  "tools/bench/crowd/")
 SQL = ("store/", "tests/", "cmd/sotto/commands/store")
 
@@ -152,14 +153,15 @@ def _under(path, prefixes):
 
 # The rooms of the product, from the ground up: each includes its own headers and those below it.
 ROOMS = ("gossip/base/", "crypto/", "gossip/protocol/", "gossip/wire/", "gossip/network/",
-         "gossip/", "store/", "cmd/agent/", "cmd/")
+         "gossip/", "store/", "gossip/agent/", "gossip/server/", "cmd/")
 
 
 def _room(path):
     """Its place in ROOMS; None outside of them, as for tests and the simulator."""
     if path.startswith("gossip/testing/"):
         return None
-    return next((place for place, room in enumerate(ROOMS) if path.startswith(room)), None)
+    rooms = [room for room in ROOMS if path.startswith(room)]
+    return ROOMS.index(max(rooms, key=len)) if rooms else None
 
 
 def _upward(path, text):

@@ -57,8 +57,8 @@ class Contents(unittest.TestCase):
         packed = {path for library in contents.LIBRARIES
                   for path in contents.headers(ROOT, library)}
         self.assertIn("gossip/node.h", packed)
-        self.assertIn("cmd/agent/agent.h", packed)
-        self.assertNotIn("cmd/agent/agent_parts.h", packed)
+        self.assertIn("gossip/agent/agent.h", packed)
+        self.assertNotIn("gossip/agent/agent_parts.h", packed)
         places = {contents.installed_header(path)[len("include/"):] for path in packed}
         for path in sorted(packed):
             with open(os.path.join(ROOT, path), encoding="utf-8") as file:

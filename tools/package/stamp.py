@@ -43,4 +43,5 @@ def source_time(root: str) -> int:
 
 def bazel_flags(root: str) -> list[str]:
     found = commit(root)
-    return [f'--per_file_copt=^cmd/version.cc@-DSOTTO_COMMIT="{found}"'] if found else []
+    source = "gossip/server/program/version.cc"
+    return [f'--per_file_copt=^{source}@-DSOTTO_COMMIT="{found}"'] if found else []

@@ -1,5 +1,5 @@
 // sotto config: write a first one, check one, show what counts. Works without a daemon.
-#include "cmd/config/config.h"
+#include "gossip/server/config/config.h"
 
 #include <algorithm>
 #include <boost/json/array.hpp>
@@ -15,10 +15,6 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/config/check_config.h"
-#include "cmd/config/own_address.h"
-#include "cmd/config/reference.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
@@ -27,9 +23,13 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/config/check_config.h"
+#include "gossip/server/config/own_address.h"
+#include "gossip/server/config/reference.h"
+#include "gossip/server/program/start_exit.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_folder.h"
 #include "store/files/typed_path.h"

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/config/config.h"
 #include "cmd/sotto/context.h"
+#include "gossip/server/config/config.h"
 #include "store/files/file_info.h"
 
 namespace sotto::cli {

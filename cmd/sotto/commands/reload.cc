@@ -2,12 +2,12 @@
 #include <string>
 
 #include "absl/strings/str_join.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

@@ -1,5 +1,5 @@
 // sotto version: of this tool, and of the daemon if one answers.
-#include "cmd/version.h"
+#include "gossip/server/program/version.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -7,12 +7,12 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/server/api/client/api_client.h"
 
 // "NAME VERSION" lines. Only a release defines it (tools/package/portable_runtime.cc).
 extern "C" __attribute__((weak)) const char* SottoBundledLibraries();

@@ -1,5 +1,5 @@
 // sotto bootstrap: makes one of the waiting issuers create the cluster.
-#include "cmd/agent/enroll/bootstrap.h"
+#include "gossip/agent/enroll/bootstrap.h"
 
 #include <boost/json/object.hpp>
 #include <chrono>

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/enroll/preshared_token.h"
 
 namespace sotto::cli {
 

@@ -13,10 +13,6 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "cmd/agent/certs/issuer.h"
-#include "cmd/agent/enroll/bootstrap.h"
-#include "cmd/config/automatic_bind.h"
-#include "cmd/config/own_address.h"
 #include "cmd/sotto/commands/keys/store_target.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/init.h"
@@ -24,12 +20,16 @@
 #include "cmd/sotto/commands/setup/token_text.h"
 #include "cmd/sotto/container/retry_log.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/agent/certs/issuer.h"
+#include "gossip/agent/enroll/bootstrap.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/member.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/config/automatic_bind.h"
+#include "gossip/server/config/own_address.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 

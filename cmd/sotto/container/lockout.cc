@@ -4,16 +4,16 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "cmd/agent/enroll/bootstrap.h"
-#include "cmd/agent/enroll/host_identity.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/container/supervisor.h"
 #include "cmd/sotto/output/text.h"
 #include "crypto/pki/admission_entries.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/eviction.h"
+#include "gossip/agent/enroll/bootstrap.h"
+#include "gossip/agent/enroll/host_identity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 #include "store/files/file_info.h"
 #include "store/files/secret_source.h"
 #include "store/files/state_directory.h"

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "cmd/config/config.h"
 #include "cmd/sotto/container/first_start.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto::cli {
 

@@ -20,8 +20,6 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "cmd/agent/groups/member_rule_option.h"
-#include "cmd/config/config.h"
 #include "cmd/demo/demo.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -34,11 +32,13 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/run_lock_file.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/groups/member_rule_option.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/subprocess.h"
+#include "gossip/server/config/config.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"

@@ -17,10 +17,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "cmd/agent/settings.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/config/check_config.h"
-#include "cmd/config/service_user.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
@@ -31,9 +27,13 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/config/check_config.h"
+#include "gossip/server/config/service_user.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
@@ -102,7 +102,7 @@ std::string ExtraSettings(const ConfigResult& loaded, const HostPlace& place) {
 }
 
 // A restored queue would repeat old runs. Only the lines "ID SENDER" stay, which list the events
-// that must not run (cmd/server/handlers/handled_events.cc).
+// that must not run (gossip/server/handlers/handled_events.cc).
 void OmitHandlerQueues(Archive* archive) {
   const auto file = archive->find(EntryOf(StateFile::kHandledEvents));
   if (file == archive->end()) return;

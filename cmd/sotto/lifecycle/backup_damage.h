@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "cmd/config/config.h"
 #include "cmd/sotto/lifecycle/archive.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto::cli {
 

@@ -12,14 +12,14 @@
 #include <memory>
 #include <utility>
 
-#include "cmd/config/drop_ins.h"
-#include "cmd/config/replica_settings.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/config/drop_ins.h"
+#include "gossip/server/config/replica_settings.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"

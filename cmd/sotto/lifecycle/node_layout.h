@@ -10,11 +10,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/config/config.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/lifecycle/archive.h"
+#include "gossip/server/config/config.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {

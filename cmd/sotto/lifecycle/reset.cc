@@ -12,9 +12,6 @@
 #include <ostream>
 #include <string>
 
-#include "cmd/agent/certs/issuer.h"
-#include "cmd/agent/lease/lease_service.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -26,8 +23,11 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/certs/issuer.h"
+#include "gossip/agent/lease/lease_service.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 #include "store/files/state_directory.h"
 #include "store/sql/store_url.h"
 

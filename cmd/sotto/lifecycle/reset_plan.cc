@@ -5,13 +5,13 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/certs/issuer.h"
-#include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/unfinished_writes.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "crypto/pki/certificate.h"
+#include "gossip/agent/certs/issuer.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/config/check_config.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/state_directory.h"

@@ -10,9 +10,6 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/certs/issuer.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -25,10 +22,13 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "cmd/start_exit.h"
+#include "gossip/agent/certs/issuer.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/config/check_config.h"
+#include "gossip/server/program/start_exit.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/config/config.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/lifecycle/archive.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto::cli {
 

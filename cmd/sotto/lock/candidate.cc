@@ -6,7 +6,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/lease/boot_clock.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/lease/values.h"

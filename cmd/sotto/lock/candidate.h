@@ -13,11 +13,11 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/lock/caught_signals.h"
 #include "cmd/sotto/lock/notifier.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/time.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

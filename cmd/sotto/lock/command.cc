@@ -13,16 +13,16 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/lease/boot_clock.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/lock/locked_run.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

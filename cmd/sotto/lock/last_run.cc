@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/lease/boot_clock.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/state/last_run_key.h"
 

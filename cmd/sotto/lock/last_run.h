@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "cmd/api/client/api_client.h"
 #include "gossip/base/time.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

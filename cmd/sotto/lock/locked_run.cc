@@ -13,15 +13,15 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/lease/boot_clock.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/lock/last_run.h"
 #include "cmd/sotto/lock/watchdog.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/protocol/lease/values.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

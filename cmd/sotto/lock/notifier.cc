@@ -8,7 +8,7 @@
 #include <cstring>
 #include <ostream>
 
-#include "cmd/agent/lease/boot_clock.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/subprocess.h"
 

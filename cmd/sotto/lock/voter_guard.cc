@@ -7,10 +7,10 @@
 #include <ostream>
 
 #include "absl/strings/str_join.h"
-#include "cmd/agent/keys/unmet.h"
-#include "cmd/agent/lease/boot_clock.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/agent/keys/unmet.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto::cli {

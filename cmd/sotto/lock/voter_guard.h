@@ -1,7 +1,7 @@
 // Keeps the commands that remove a host from destroying the lock voters' majority without consent.
 //
-// It applies the agent's rule (cmd/agent/cost/voter_cost.h) to the voters' states, so it also works
-// for a host that must rejoin.
+// It applies the agent's rule (gossip/agent/cost/voter_cost.h) to the voters' states, so it also
+// works for a host that must rejoin.
 //
 // Threads: one; calls block. Errors: CONFIRMATION_NEEDED, NOT_CONFIRMED.
 #ifndef SOTTO_CMD_SOTTO_LOCK_VOTER_GUARD_H_
@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/agent/cost/voter_cost.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/cost/voter_cost.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

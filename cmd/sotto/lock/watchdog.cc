@@ -20,7 +20,7 @@
 #include <iterator>
 #include <utility>
 
-#include "cmd/agent/lease/boot_clock.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/subprocess.h"
 
 namespace sotto::cli {

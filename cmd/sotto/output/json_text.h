@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/api/json_text.h"
+#include "gossip/server/api/json_text.h"
 
 namespace sotto::cli {
 

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/codec.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/output/json_text.h"
+#include "gossip/server/api/codec.h"
 
 namespace sotto::cli {
 

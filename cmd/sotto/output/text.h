@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/api/client/duration_text.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/text.h"
+#include "gossip/server/api/client/duration_text.h"
 
 namespace sotto::cli {
 

@@ -17,10 +17,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
-#include "cmd/api/codec.h"
-#include "cmd/api/request_parser.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -37,6 +33,10 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
+#include "gossip/server/api/codec.h"
+#include "gossip/server/api/request_parser.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::cli {

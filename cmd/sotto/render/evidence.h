@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/render/minimum.h"
 #include "cmd/sotto/render/removal_watch.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

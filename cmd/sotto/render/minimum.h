@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/api/services/messages.h"
 #include "cmd/sotto/render/template.h"
+#include "gossip/server/api/services/messages.h"
 
 namespace sotto::cli {
 

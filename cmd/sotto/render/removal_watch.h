@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/api/responses.h"
-#include "cmd/api/services/messages.h"
+#include "gossip/server/api/responses.h"
+#include "gossip/server/api/services/messages.h"
 
 namespace sotto::cli {
 

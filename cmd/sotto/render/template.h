@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/api/responses.h"
-#include "cmd/api/services/instance_lists.h"
-#include "cmd/api/services/messages.h"
+#include "gossip/server/api/responses.h"
+#include "gossip/server/api/services/instance_lists.h"
+#include "gossip/server/api/services/messages.h"
 
 namespace sotto::cli {
 

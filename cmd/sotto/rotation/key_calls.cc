@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_join.h"
-#include "cmd/api/client/older_daemons.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/older_daemons.h"
 
 namespace sotto::cli {
 namespace {

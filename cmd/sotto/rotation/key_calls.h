@@ -2,7 +2,7 @@
 // and the real one over the admin API (docs/reference/api.md).
 //
 // Units: seconds. Threads: none; calls block.
-// Errors: those of ApiClient, with the codes that the daemon gives (cmd/agent/keys/key_admin.h),
+// Errors: those of ApiClient, with the codes that the daemon gives (gossip/agent/keys/key_admin.h),
 // and DAEMON_TOO_OLD.
 #ifndef SOTTO_CMD_SOTTO_ROTATION_KEY_CALLS_H_
 #define SOTTO_CMD_SOTTO_ROTATION_KEY_CALLS_H_
@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/api/client/api_client.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/agent/completion.h"
 #include "cmd/sotto/rotation/key_calls.h"
+#include "gossip/agent/completion.h"
 
 namespace sotto::cli {
 

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/codes/codes.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/server/codes/codes.h"
 
 namespace sotto::cli {
 namespace {

@@ -10,12 +10,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/lease/boot_clock.h"
 #include "cmd/sotto/vip/address_selector.h"
 #include "cmd/sotto/vip/interfaces.h"
 #include "cmd/sotto/vip/neighbours.h"
 #include "cmd/sotto/vip/netlink.h"
 #include "cmd/sotto/vip/reporter.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/reply_wait.h"

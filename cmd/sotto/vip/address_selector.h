@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/api/leases/messages.h"
 #include "cmd/sotto/vip/address.h"
 #include "cmd/sotto/vip/interfaces.h"
 #include "cmd/sotto/vip/neighbours.h"
 #include "gossip/base/time.h"
+#include "gossip/server/api/leases/messages.h"
 
 namespace sotto::cli {
 

@@ -7,10 +7,10 @@
 #include <cerrno>
 #include <optional>
 
-#include "cmd/config/address_flags.h"
 #include "cmd/sotto/vip/netlink.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
+#include "gossip/server/config/address_flags.h"
 
 namespace sotto::cli {
 namespace {

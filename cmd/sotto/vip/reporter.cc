@@ -4,11 +4,11 @@
 
 #include <algorithm>
 
-#include "cmd/agent/lease/boot_clock.h"
-#include "cmd/api/client/older_daemons.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/escape.h"
+#include "gossip/server/api/client/older_daemons.h"
 
 namespace sotto::cli {
 namespace {

@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/http/http_handler.h"
 #include "cmd/sottod/consul/catalog.h"
 #include "cmd/sottod/consul/query.h"
+#include "gossip/server/http/http_handler.h"
 
 namespace sotto::consul {
 

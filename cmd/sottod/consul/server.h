@@ -20,11 +20,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/http/host_names.h"
-#include "cmd/http/http_server.h"
 #include "cmd/sottod/consul/catalog.h"
 #include "cmd/sottod/consul/query.h"
 #include "cmd/sottod/consul/replies.h"
+#include "gossip/server/http/host_names.h"
+#include "gossip/server/http/http_server.h"
 
 namespace sotto::consul {
 

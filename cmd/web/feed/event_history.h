@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/api/responses.h"
+#include "gossip/server/api/responses.h"
 
 namespace sotto {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "cmd/api/responses.h"
+#include "gossip/server/api/responses.h"
 
 namespace sotto {
 

@@ -8,7 +8,7 @@
 #include <set>
 #include <utility>
 
-#include "cmd/api/codec.h"
+#include "gossip/server/api/codec.h"
 
 namespace sotto {
 

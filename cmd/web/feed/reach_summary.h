@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <string>
 
-#include "cmd/api/responses.h"
+#include "gossip/server/api/responses.h"
 
 namespace sotto {
 

@@ -7,8 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/api/codec.h"
-#include "cmd/api/services/instance_lists.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/render/minimum.h"
 #include "cmd/sotto/render/output_file.h"
@@ -16,6 +14,8 @@
 #include "cmd/sotto/render/schedule.h"
 #include "cmd/sotto/render/template.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/server/api/codec.h"
+#include "gossip/server/api/services/instance_lists.h"
 #include "store/files/file_rules.h"
 #include "tests/support/temp_dir.h"
 

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/api/json_text.h"
-#include "tests/cmd/api/api_schema.h"
+#include "gossip/server/api/json_text.h"
 #include "tests/cmd/sotto/fake_daemon.h"
+#include "tests/gossip/server/api/api_schema.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/wait.h"

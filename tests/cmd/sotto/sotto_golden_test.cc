@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "tests/cmd/api/api_schema.h"
 #include "tests/cmd/sotto/fake_daemon.h"
+#include "tests/gossip/server/api/api_schema.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 

@@ -17,12 +17,12 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/agent/certs/evicted_file.h"
-#include "cmd/agent/certs/issuer_list.h"
-#include "cmd/agent/enroll/invitations.h"
-#include "cmd/agent/enroll/invite.pb.h"
-#include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/sotto/lifecycle/archive.h"
+#include "gossip/agent/certs/evicted_file.h"
+#include "gossip/agent/certs/issuer_list.h"
+#include "gossip/agent/enroll/invitations.h"
+#include "gossip/agent/enroll/invite.pb.h"
+#include "gossip/agent/enroll/preshared_token.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"

@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/output/width.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

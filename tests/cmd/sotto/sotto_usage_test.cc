@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/client/advice.h"
 #include "cmd/sotto/cli.h"
 #include "cmd/sotto/context.h"
 #include "gossip/protocol/event.h"
+#include "gossip/server/api/client/advice.h"
 #include "tests/cmd/sotto/fake_daemon.h"
 #include "tests/support/other_user.h"
 #include "tests/support/temp_dir.h"

@@ -10,10 +10,10 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/http/http_listener.h"
 #include "cmd/sottod/consul/server.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/server/http/http_listener.h"
 #include "tests/cmd/sottod/changing_catalog.h"
 #include "tests/support/unix_http.h"
 #include "tests/support/wait.h"

@@ -9,7 +9,7 @@
 #include <fstream>
 #include <string>
 
-#include "cmd/start_exit.h"
+#include "gossip/server/program/start_exit.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"

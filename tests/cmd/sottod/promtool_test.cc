@@ -8,9 +8,9 @@
 #include <fstream>
 #include <string>
 
-#include "cmd/server/admin/metrics.h"
-#include "tests/cmd/server/fake_backend.h"
-#include "tests/cmd/server/matched_names.h"
+#include "gossip/server/admin/metrics.h"
+#include "tests/gossip/server/fake_backend.h"
+#include "tests/gossip/server/matched_names.h"
 #include "tests/support/find_program.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"

@@ -10,12 +10,12 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/codes/codes.h"
-#include "cmd/server/advice.h"
-#include "cmd/server/log/event_log.h"
-#include "cmd/server/log/log.h"
-#include "cmd/server/text.h"
 #include "cmd/sottod/process.h"
+#include "gossip/server/advice.h"
+#include "gossip/server/codes/codes.h"
+#include "gossip/server/log/event_log.h"
+#include "gossip/server/log/log.h"
+#include "gossip/server/text.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "store/files/file_rules.h"
-#include "tests/cmd/api/api_schema.h"
+#include "tests/gossip/server/api/api_schema.h"
 #include "tests/support/in_child.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "cmd/server/reload.h"
 #include "cmd/sottod/startup.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/server/reload.h"
 #include "store/files/file_rules.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

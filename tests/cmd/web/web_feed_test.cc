@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/codec.h"
 #include "cmd/web/feed/chart_history.h"
 #include "cmd/web/feed/event_history.h"
 #include "cmd/web/feed/reach_summary.h"
+#include "gossip/server/api/codec.h"
 #include "gtest/gtest.h"
 
 namespace sotto {

@@ -1,7 +1,7 @@
 // Tests which settings a reload of sotto-web may change.
 #include "cmd/web/web_server.h"
 
-#include "cmd/config/http_bind.h"
+#include "gossip/server/config/http_bind.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

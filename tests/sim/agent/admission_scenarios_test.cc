@@ -6,10 +6,10 @@
 #include <iostream>
 #include <string>
 
-#include "cmd/agent/certs/issuer.h"
-#include "cmd/agent/completion.h"
-#include "cmd/agent/enroll/last_admission.pb.h"
 #include "crypto/pki/limited_groups.h"
+#include "gossip/agent/certs/issuer.h"
+#include "gossip/agent/completion.h"
+#include "gossip/agent/enroll/last_admission.pb.h"
 #include "gossip/protocol/said.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/ca_cluster.h"

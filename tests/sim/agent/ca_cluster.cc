@@ -6,9 +6,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
+#include "gossip/agent/certs/renewal_rules.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/certs/ca_rotator.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/sha256.h"
+#include "gossip/agent/certs/ca_rotator.h"
 #include "gossip/base/error_details.h"
 #include "gossip/node/spread_record.h"
 #include "store/files/file_rules.h"

@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "cmd/agent/enroll/host_store.h"
-#include "cmd/agent/keys/exchange/join_secrets.h"
-#include "cmd/agent/keys/key_notes.h"
+#include "gossip/agent/enroll/host_store.h"
+#include "gossip/agent/keys/exchange/join_secrets.h"
+#include "gossip/agent/keys/key_notes.h"
 #include "gossip/base/coded_error.h"
 #include "gtest/gtest.h"
 #include "tests/sim/agent/actions.h"

@@ -6,9 +6,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/diagnostics/member_health.h"
-#include "cmd/agent/enroll/group_tokens.h"
 #include "crypto/pki/removal.h"
+#include "gossip/agent/diagnostics/member_health.h"
+#include "gossip/agent/enroll/group_tokens.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/key_checks.h"
 #include "tests/sim/agent/node.h"

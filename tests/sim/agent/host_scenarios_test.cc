@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/enroll/preshared_token.h"
 #include "crypto/pki/limited_groups.h"
+#include "gossip/agent/enroll/preshared_token.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/ca_cluster.h"
 #include "tests/sim/agent/host_checks.h"

@@ -5,10 +5,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/certs/evicted_file.h"
 #include "crypto/base64.h"
 #include "crypto/pki/removal.h"
 #include "crypto/secure_random.h"
+#include "gossip/agent/certs/evicted_file.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"

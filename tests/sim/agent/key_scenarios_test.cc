@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "cmd/agent/enroll/host_store.h"
-#include "cmd/agent/keys/exchange/join_secrets.h"
-#include "cmd/agent/keys/exchange/key_query.h"
+#include "gossip/agent/enroll/host_store.h"
+#include "gossip/agent/keys/exchange/join_secrets.h"
+#include "gossip/agent/keys/exchange/key_query.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/said.h"
 #include "gtest/gtest.h"

@@ -8,10 +8,10 @@
 #include <string>
 #include <tuple>
 
-#include "cmd/agent/certs/issuer.h"
-#include "cmd/agent/diagnostics/member_health.h"
-#include "cmd/agent/enroll/group_tokens.h"
 #include "crypto/pki/removal.h"
+#include "gossip/agent/certs/issuer.h"
+#include "gossip/agent/diagnostics/member_health.h"
+#include "gossip/agent/enroll/group_tokens.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/ca_cluster.h"
 #include "tests/sim/agent/host_checks.h"

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/agent_parts.h"
 #include "crypto/frame/frame_codec.h"
+#include "gossip/agent/agent_parts.h"
 #include "gossip/node/record_writer.h"
 #include "tests/sim/agent/task.h"
 #include "tests/sim/agent/world.h"

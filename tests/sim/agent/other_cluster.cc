@@ -9,9 +9,9 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/keys/database/cluster_identity.h"
-#include "cmd/agent/keys/database/store_probe.h"
-#include "cmd/agent/keys/key_startup.h"
+#include "gossip/agent/keys/database/cluster_identity.h"
+#include "gossip/agent/keys/database/store_probe.h"
+#include "gossip/agent/keys/key_startup.h"
 #include "gossip/base/coded_error.h"
 #include "tests/sim/agent/actions.h"
 

@@ -1,7 +1,7 @@
 #include "tests/sim/agent/renewal.h"
 
-#include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/validity.h"
+#include "gossip/agent/certs/renewal_rules.h"
 
 namespace sotto::agent_sim {
 namespace {

@@ -1,4 +1,4 @@
-// Certificate renewal in the agent simulation, by the rules of cmd/agent/certs/renewal_rules.h
+// Certificate renewal in the agent simulation, by the rules of gossip/agent/certs/renewal_rules.h
 // and with each host's own clock. The first host is the issuer. Threads: none.
 #ifndef SOTTO_TESTS_SIM_AGENT_RENEWAL_H_
 #define SOTTO_TESTS_SIM_AGENT_RENEWAL_H_

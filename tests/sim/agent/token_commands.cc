@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/enroll/invite.pb.h"
 #include "crypto/pki/certificate_request.h"
+#include "gossip/agent/enroll/invite.pb.h"
 #include "gossip/base/coded_error.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/host_checks.h"

@@ -9,12 +9,12 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/certs/issuer.h"
-#include "cmd/agent/certs/issuer_list.h"
-#include "cmd/agent/enroll/invite.pb.h"
-#include "cmd/agent/enroll/replacement.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/limited_groups.h"
+#include "gossip/agent/certs/issuer.h"
+#include "gossip/agent/certs/issuer_list.h"
+#include "gossip/agent/enroll/invite.pb.h"
+#include "gossip/agent/enroll/replacement.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/testing/sim_cluster.h"
 #include "tests/sim/agent/actions.h"

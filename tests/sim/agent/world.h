@@ -14,13 +14,13 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/enroll/invitations.h"
-#include "cmd/agent/hosts/member_support.h"
-#include "cmd/agent/keys/revocation/key_labels.h"
-#include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "crypto/keyring.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate.h"
+#include "gossip/agent/enroll/invitations.h"
+#include "gossip/agent/hosts/member_support.h"
+#include "gossip/agent/keys/revocation/key_labels.h"
+#include "gossip/agent/keys/rotation/rotation_plan.h"
 #include "gossip/node.h"
 #include "gossip/protocol/rng.h"
 #include "store/cluster_key.h"

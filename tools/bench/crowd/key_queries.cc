@@ -3,10 +3,10 @@
 #include <optional>
 #include <variant>
 
-#include "cmd/agent/keys/exchange/key_fetch.h"
-#include "cmd/agent/keys/exchange/key_query.h"
-#include "cmd/agent/keys/keyring/local_keyring.h"
-#include "cmd/agent/keys/scheduling/key_waker.h"
+#include "gossip/agent/keys/exchange/key_fetch.h"
+#include "gossip/agent/keys/exchange/key_query.h"
+#include "gossip/agent/keys/keyring/local_keyring.h"
+#include "gossip/agent/keys/scheduling/key_waker.h"
 
 namespace sotto::crowd {
 namespace {

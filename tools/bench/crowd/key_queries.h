@@ -8,7 +8,7 @@
 
 #include <cstdint>
 
-#include "cmd/agent/keys/revocation/key_marks.h"
+#include "gossip/agent/keys/revocation/key_marks.h"
 #include "tools/bench/crowd/members.h"
 #include "tools/bench/crowd/queries.h"
 #include "tools/bench/crowd/sockets.h"

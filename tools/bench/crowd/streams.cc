@@ -11,9 +11,9 @@
 #include <variant>
 #include <vector>
 
-#include "cmd/agent/keys/exchange/passed_key.h"
-#include "cmd/agent/keys/keyring/key_lineage.h"
 #include "crypto/kek/envelope.h"
+#include "gossip/agent/keys/exchange/passed_key.h"
+#include "gossip/agent/keys/keyring/key_lineage.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/network/udp_transport.h"

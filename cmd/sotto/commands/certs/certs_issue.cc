@@ -7,15 +7,15 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/agent/certs/evicted_file.h"
-#include "cmd/agent/certs/issuer.h"
-#include "cmd/agent/certs/renewal_rules.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/agent/certs/evicted_file.h"
+#include "gossip/agent/certs/issuer.h"
+#include "gossip/agent/certs/renewal_rules.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"

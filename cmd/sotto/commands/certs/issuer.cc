@@ -1,20 +1,11 @@
 // sotto issuer: gives a member the CA key, or deletes it.
-#include "cmd/agent/certs/issuer.h"
+#include "gossip/agent/certs/issuer.h"
 
 #include <istream>
 #include <memory>
 #include <string>
 #include <string_view>
 
-#include "cmd/agent/certs/ca_key_exchange.h"
-#include "cmd/agent/certs/effective_ca.h"
-#include "cmd/agent/certs/replica_certificate.h"
-#include "cmd/agent/certs/tls_files.h"
-#include "cmd/agent/groups/stored_rules.h"
-#include "cmd/agent/settings.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
-#include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -25,8 +16,17 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "crypto/pki/vouching.h"
+#include "gossip/agent/certs/ca_key_exchange.h"
+#include "gossip/agent/certs/effective_ca.h"
+#include "gossip/agent/certs/replica_certificate.h"
+#include "gossip/agent/certs/tls_files.h"
+#include "gossip/agent/groups/stored_rules.h"
+#include "gossip/agent/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
+#include "gossip/server/config/check_config.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"

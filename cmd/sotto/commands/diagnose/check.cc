@@ -15,7 +15,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/local_setup.h"
@@ -28,6 +27,7 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/number.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "absl/strings/numbers.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/interrupt.h"
@@ -17,6 +16,7 @@
 #include "cmd/sotto/verb.h"
 #include "cmd/web/web_server.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

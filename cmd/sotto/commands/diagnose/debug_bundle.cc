@@ -18,8 +18,6 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/config/config.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/diagnose/redact.h"
@@ -32,13 +30,15 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "cmd/version.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/program/version.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {

@@ -22,9 +22,6 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "cmd/agent/settings.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/diagnose/segment_probe.h"
@@ -36,9 +33,12 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
 #include "store/cluster_key.h"
 #include "store/ignored_tables.h"
 #include "store/open_store.h"

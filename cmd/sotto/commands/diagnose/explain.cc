@@ -9,8 +9,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/findings/setup_advice.h"
-#include "cmd/codes/codes.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/event_text.h"
 #include "cmd/sotto/output/json_text.h"
@@ -18,7 +16,9 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/output/width.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/findings/setup_advice.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/server/codes/codes.h"
 
 namespace sotto::cli {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/responses.h"
+#include "gossip/server/api/responses.h"
 
 namespace sotto::cli {
 

@@ -7,8 +7,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/members/member_list.h"
@@ -17,6 +15,8 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
 
 namespace sotto::cli {
 namespace {

@@ -3,10 +3,10 @@
 #include <optional>
 #include <utility>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

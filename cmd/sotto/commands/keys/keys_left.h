@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/rotation/rotation.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

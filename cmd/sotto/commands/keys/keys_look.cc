@@ -8,7 +8,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/keys_left.h"
 #include "cmd/sotto/output/json_text.h"
@@ -17,6 +16,7 @@
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 #include "store/tables/key_provenance.h"
 
 namespace sotto::cli {

@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/keys_left.h"
 #include "cmd/sotto/commands/keys/real_pause.h"
@@ -22,6 +21,7 @@
 #include "cmd/sotto/rotation/rotation_view.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/real_pause.h"
 #include "cmd/sotto/complaint.h"
@@ -22,6 +21,7 @@
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

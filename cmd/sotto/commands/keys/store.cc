@@ -7,7 +7,6 @@
 #include <string>
 #include <utility>
 
-#include "cmd/config/schema.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/store_target.h"
@@ -22,6 +21,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/config/schema.h"
 #include "store/open_store.h"
 #include "store/schema_script.h"
 #include "store/tables/left_key.h"

@@ -4,13 +4,13 @@
 #include <string>
 #include <utility>
 
-#include "cmd/agent/keys/database/cluster_identity.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/store_target.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
+#include "gossip/agent/keys/database/cluster_identity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"

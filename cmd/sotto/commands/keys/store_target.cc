@@ -8,16 +8,16 @@
 #include <system_error>
 #include <utility>
 
-#include "cmd/agent/eviction/stored_eviction.h"
-#include "cmd/agent/groups/stored_rules.h"
-#include "cmd/agent/keys/database/cluster_identity.h"
-#include "cmd/agent/settings.h"
-#include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
+#include "gossip/agent/eviction/stored_eviction.h"
+#include "gossip/agent/groups/stored_rules.h"
+#include "gossip/agent/keys/database/cluster_identity.h"
+#include "gossip/agent/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/config/check_config.h"
 #include "store/files/file_rules.h"
 #include "store/files/kek_source.h"
 #include "store/open_store.h"

@@ -5,7 +5,7 @@
 #include <span>
 #include <string>
 
-#include "cmd/api/responses.h"
+#include "gossip/server/api/responses.h"
 
 namespace sotto::cli {
 

@@ -10,7 +10,6 @@
 #include <string>
 
 #include "absl/strings/str_join.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/event_text.h"
 #include "cmd/sotto/follow.h"
@@ -21,6 +20,7 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

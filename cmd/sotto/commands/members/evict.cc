@@ -5,10 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/completion.h"
-#include "cmd/agent/keys/unmet.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/keys/keys.h"
@@ -24,9 +20,13 @@
 #include "cmd/sotto/verb.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
+#include "gossip/agent/completion.h"
+#include "gossip/agent/keys/unmet.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
 
 namespace sotto::cli {
 namespace {

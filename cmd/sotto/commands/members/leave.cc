@@ -3,8 +3,6 @@
 #include <memory>
 #include <string>
 
-#include "cmd/api/client/advice.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/local_setup.h"
@@ -12,6 +10,8 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/advice.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/event_text.h"
 #include "cmd/sotto/commands/members/member_list.h"
@@ -17,6 +16,7 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

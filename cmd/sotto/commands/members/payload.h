@@ -5,8 +5,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "cmd/api/requests.h"
 #include "cmd/sotto/context.h"
+#include "gossip/server/api/requests.h"
 
 namespace sotto::cli {
 

@@ -12,7 +12,6 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/commands/members/ping_timeout.h"
@@ -23,6 +22,7 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/event_text.h"
 #include "cmd/sotto/commands/members/payload.h"
@@ -19,6 +18,7 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

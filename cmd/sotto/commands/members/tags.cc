@@ -5,13 +5,13 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 namespace {

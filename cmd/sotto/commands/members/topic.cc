@@ -16,9 +16,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
-#include "cmd/api/topics/frames.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
@@ -31,6 +28,9 @@
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/bus/topics.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
+#include "gossip/server/api/topics/frames.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::cli {

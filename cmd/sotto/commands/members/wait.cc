@@ -9,8 +9,6 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/complaint.h"
@@ -22,6 +20,8 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
 
 namespace sotto::cli {
 namespace {

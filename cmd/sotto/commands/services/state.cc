@@ -15,7 +15,6 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/payload.h"
 #include "cmd/sotto/commands/services/state_call.h"
@@ -27,6 +26,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/older_daemons.h"
 
 namespace sotto::cli {
 namespace {

@@ -5,9 +5,9 @@
 #define SOTTO_CMD_SOTTO_COMMANDS_SERVICES_STATE_CALL_H_
 
 #include "absl/status/statusor.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/context.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
 
 namespace sotto::cli {
 

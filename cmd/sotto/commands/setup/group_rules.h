@@ -7,9 +7,9 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "cmd/api/client/api_client.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/cost_prompt.h"
+#include "gossip/server/api/client/api_client.h"
 
 namespace sotto::cli {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/config/config.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto::cli {
 

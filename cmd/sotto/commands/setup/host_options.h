@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/config/first_config.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/server/config/first_config.h"
 
 namespace sotto::cli {
 

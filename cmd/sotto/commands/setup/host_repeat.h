@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/config/config.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_options.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto::cli {
 

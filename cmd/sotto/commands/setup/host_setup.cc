@@ -19,10 +19,6 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/config/check_config.h"
-#include "cmd/config/config.h"
-#include "cmd/config/own_address.h"
 #include "cmd/demo/demo.h"
 #include "cmd/sotto/commands/keys/store_target.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -37,6 +33,10 @@
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/subprocess.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/config/check_config.h"
+#include "gossip/server/config/config.h"
+#include "gossip/server/config/own_address.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 #include "store/files/state_directory.h"

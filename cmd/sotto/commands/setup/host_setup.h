@@ -8,8 +8,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/config/first_config.h"
 #include "cmd/sotto/context.h"
+#include "gossip/server/config/first_config.h"
 
 namespace sotto::cli {
 

@@ -6,11 +6,6 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "cmd/agent/enroll/token.h"
-#include "cmd/api/client/api_client.h"
-#include "cmd/api/client/older_daemons.h"
-#include "cmd/config/address.h"
-#include "cmd/config/config.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/setup/group_rules.h"
 #include "cmd/sotto/commands/setup/invitation.h"
@@ -19,9 +14,14 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/enroll/token.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/api/client/older_daemons.h"
+#include "gossip/server/config/address.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto::cli {
 namespace {

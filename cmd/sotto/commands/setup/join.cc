@@ -4,9 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "cmd/api/client/api_client.h"
-#include "cmd/config/address.h"
-#include "cmd/config/config.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/commands/setup/token_text.h"
@@ -16,6 +13,9 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/api/client/api_client.h"
+#include "gossip/server/config/address.h"
+#include "gossip/server/config/config.h"
 
 namespace sotto::cli {
 namespace {

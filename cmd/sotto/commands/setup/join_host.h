@@ -4,9 +4,9 @@
 
 #include <string>
 
-#include "cmd/agent/enroll/token.h"
 #include "cmd/sotto/commands/setup/host_options.h"
 #include "cmd/sotto/context.h"
+#include "gossip/agent/enroll/token.h"
 
 namespace sotto::cli {
 

@@ -8,12 +8,12 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "cmd/agent/enroll/host_identity.h"
-#include "cmd/agent/enroll/join_client.h"
-#include "cmd/agent/enroll/token.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/context.h"
+#include "gossip/agent/enroll/host_identity.h"
+#include "gossip/agent/enroll/join_client.h"
+#include "gossip/agent/enroll/token.h"
 
 namespace sotto::cli {
 

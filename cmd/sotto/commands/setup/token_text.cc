@@ -10,12 +10,12 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/enroll/token.h"
-#include "cmd/config/address.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
+#include "gossip/agent/enroll/token.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/server/config/address.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::cli {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cmd/agent/enroll/token.h"
 #include "cmd/sotto/context.h"
+#include "gossip/agent/enroll/token.h"
 
 namespace sotto::cli {
 

@@ -5,6 +5,6 @@
 
 #include <sotto/agent.h>
 
-#include "cmd/server/server.h"
+#include "gossip/server/server.h"
 
 #endif  // SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_SERVER_H_

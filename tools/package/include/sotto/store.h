@@ -3,6 +3,6 @@
 #ifndef SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_
 #define SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_
 
-#include "cmd/agent/node_files.h"
+#include "gossip/agent/node_files.h"
 
 #endif  // SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_STORE_H_

@@ -1,0 +1,39 @@
+// Runs the node's callbacks, which may block on the disk, on a thread that starts on demand.
+//
+// If no thread can be created, callbacks wait for the next Post() or Tick().
+// Threads: safe. Callbacks run one at a time, in the order they were posted.
+// Ownership: the destructor waits for the callbacks, but drops those that never got a thread.
+#ifndef SOTTO_GOSSIP_AGENT_CALLBACK_THREAD_H_
+#define SOTTO_GOSSIP_AGENT_CALLBACK_THREAD_H_
+
+#include <chrono>
+#include <deque>
+#include <functional>
+#include <mutex>
+
+#include "gossip/base/worker_pool.h"
+
+namespace sotto {
+
+class CallbackThread {
+ public:
+  explicit CallbackThread(std::chrono::milliseconds idle_max = WorkerPool::kIdleMax);
+
+  // Meets the contract of NodeOptions::post_callback.
+  void Post(std::function<void()> work);
+  // Call every few seconds.
+  void Tick();
+
+ private:
+  void Begin();  // with the mutex held
+  void Run();
+
+  std::mutex mutex_;  // guards what follows
+  std::deque<std::function<void()>> works_;
+  bool is_running_ = false;
+  WorkerPool thread_;  // last, so that it is joined before the fields above are destroyed
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_AGENT_CALLBACK_THREAD_H_

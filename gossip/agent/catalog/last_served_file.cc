@@ -1,0 +1,121 @@
+#include "gossip/agent/catalog/last_served_file.h"
+
+#include <cstdint>
+#include <filesystem>
+#include <map>
+#include <optional>
+#include <system_error>
+#include <utility>
+
+#include "gossip/agent/catalog/instance_lists.pb.h"
+#include "gossip/base/endpoint_text.h"
+#include "store/files/checked_file.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+constexpr size_t kLastServedBytesMax = size_t{64} << 20;
+
+void EncodeStoredInstance(const StoredInstance& stored, lists::Instance* out) {
+  const ServiceInstance& instance = stored.instance;
+  const Service& service = instance.service;
+  out->set_service(service.name);
+  out->set_id(service.id);
+  out->set_member(instance.member);
+  out->set_address(service.address);
+  out->set_port(service.port);
+  out->set_weight(service.weight);
+  for (const auto& [key, value] : service.labels) {
+    lists::Label* label = out->add_labels();
+    label->set_key(key);
+    label->set_value(value);
+  }
+  for (const std::string& tag : service.tags) out->add_tags(tag);
+  out->set_check(EncodeSharedCheck(service.check));
+  out->set_is_reached(stored.is_reached);
+}
+
+std::optional<ServiceInstance> DecodeStoredInstance(const lists::Instance& stored) {
+  Service service{.name = stored.service(),
+                  .id = stored.id(),
+                  .address = stored.address(),
+                  .port = static_cast<uint16_t>(stored.port()),
+                  .weight = stored.weight(),
+                  .tags = {stored.tags().begin(), stored.tags().end()},
+                  .check = DecodeSharedCheck(stored.check())};
+  for (const lists::Label& label : stored.labels()) service.labels[label.key()] = label.value();
+  const auto address = ParseIp(service.address);
+  if (!address || !ValidateService(service).ok() || !IsValidMemberName(stored.member())) {
+    return std::nullopt;
+  }
+  return ServiceInstance{service, stored.member(), MemberState::kDead, {address->ip, service.port}};
+}
+
+}  // namespace
+
+std::vector<StoredInstance> LastServedFile::Load() {
+  const std::string path = file_.path();
+  std::error_code error;
+  const auto written = std::filesystem::last_write_time(path, error);
+  if (error) return {};
+  const bool is_recent = written >= std::filesystem::file_time_type::clock::now() - kAgeMax;
+  const std::string bytes = ReadPlainFile(path, kLastServedBytesMax).value_or("");
+  // Refresh must not make an old file look recent.
+  if (is_recent) bytes_ = bytes;
+  lists::Lists message;
+  if (!message.ParseFromString(CheckedBody(kInstanceListsHeader, bytes).value_or(""))) return {};
+  std::vector<StoredInstance> instances;
+  for (const lists::List& list : message.lists()) {
+    for (const lists::Instance& stored : list.instances()) {
+      if (auto one = DecodeStoredInstance(stored))
+        instances.push_back({*std::move(one), is_recent, true, is_recent && stored.is_reached()});
+    }
+  }
+  for (const lists::UnprobedInstance& stored : message.unprobed()) {
+    std::optional<ServiceInstance> one = DecodeStoredInstance(stored.instance());
+    if (!one) continue;
+    one->service.status = ParseServiceStatus(stored.status()).value_or(ServiceStatus::kFailing);
+    one->service.reason = ParseServiceReason(stored.reason()).value_or(ServiceReason::kError);
+    instances.push_back({*std::move(one), is_recent && stored.is_recent(), false,
+                         is_recent && stored.instance().is_reached()});
+  }
+  return instances;
+}
+
+void LastServedFile::Save(const std::vector<StoredInstance>& instances) {
+  if (instances.empty() && bytes_.empty()) return;
+  lists::Lists message;
+  std::map<std::string, lists::List*> by_service;
+  for (const StoredInstance& one : instances) {
+    const ServiceInstance& instance = one.instance;
+    if (one.is_recent && one.is_signed) {
+      lists::List*& list = by_service[instance.service.name];
+      if (list == nullptr) list = message.add_lists();
+      list->set_name(instance.service.name);
+      EncodeStoredInstance(one, list->add_instances());
+    } else {
+      lists::UnprobedInstance* out = message.add_unprobed();
+      EncodeStoredInstance(one, out->mutable_instance());
+      out->set_status(std::string(ToString(instance.service.status)));
+      out->set_reason(std::string(ToString(instance.service.reason)));
+      out->set_is_recent(one.is_recent);
+    }
+  }
+  std::string encoded = WithChecksum(kInstanceListsHeader, message.SerializeAsString());
+  if (encoded == bytes_) return Refresh();
+  bytes_ = std::move(encoded);
+  Write();
+}
+
+void LastServedFile::Refresh() {
+  if (bytes_.empty() || std::chrono::steady_clock::now() < next_refresh_) return file_.Retry();
+  Write();
+}
+
+void LastServedFile::Write() {
+  next_refresh_ = std::chrono::steady_clock::now() + std::chrono::hours(1);
+  file_.Write(bytes_);
+}
+
+}  // namespace sotto

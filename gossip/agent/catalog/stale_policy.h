@@ -1,0 +1,78 @@
+// Decides which instances of lost members to probe, and which of them stay served (decision 0054).
+//
+// Ownership: a value without a clock or I/O. Threads: one at a time. Errors: none.
+#ifndef SOTTO_GOSSIP_AGENT_CATALOG_STALE_POLICY_H_
+#define SOTTO_GOSSIP_AGENT_CATALOG_STALE_POLICY_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gossip/base/time.h"
+#include "gossip/state/cluster_state.h"
+
+namespace sotto {
+
+class StalePolicy {
+ public:
+  // The members of a healed partition return one by one, within this time.
+  static constexpr Duration kReturnTime = Duration::Seconds(5);
+  // The state of a member that has returned arrives within this time, even over slow links.
+  static constexpr Duration kStateWaitTime = Duration::Seconds(10);
+  // An instance is dropped this long after it was last served or accepted a probe, because another
+  // host may get its address. A node that reaches half or less never gives up.
+  static constexpr Duration kGiveUpTime = Duration::Seconds(600);
+
+  // How many of the members this node reaches.
+  enum class Reach : uint8_t {
+    kMoreThanHalf,
+    kUncertain,  // it depends on the suspects
+    kHalfOrLess,
+  };
+  // `alive` includes this node.
+  static Reach ReachOf(size_t alive, size_t suspect, size_t dead);
+
+  struct Input {
+    Instant now;
+    std::vector<ServiceInstance> instances{};  // as gossip last reported them
+    std::map<Endpoint, bool> accepts{};        // the latest result of each probe
+    Reach reach = Reach::kMoreThanHalf;
+    bool is_cut_off = false;                       // this node is alone, or was a moment ago
+    bool is_ready = true;                          // `instances` has those of the live members
+    std::map<Endpoint, std::string> live_hosts{};  // by their addresses, with port 0
+    std::set<std::string> returned{};              // alive members whose state has not arrived yet
+  };
+
+  // Returns the instances to probe. Each is served while its probes succeed. One that is marked
+  // as `fallback` is served only by lookups that find nothing else.
+  std::vector<ServiceInstance> Select(const Input& input);
+  // Adds an instance from before the start. `was_live`: its member was, when this node stopped.
+  void Remember(const ServiceInstance& instance, bool was_live) {
+    recent_[KeyOf(instance)] = {.is_kept = was_live};
+  }
+  // Whether a later Select can return the instance.
+  bool IsRecent(const ServiceInstance& instance) const { return recent_.contains(KeyOf(instance)); }
+
+ private:
+  using Key = std::pair<std::string, std::string>;  // the member and the id
+  struct Recent {
+    Instant expiry = Instant::Never();
+    Instant needed_until{};
+    Instant returned_at = Instant::Never();  // of its member
+    bool is_kept = true;                     // it is no fallback
+  };
+
+  static Key KeyOf(const ServiceInstance& one) { return {one.member, one.service.id}; }
+  void Track(const Input& input);
+  static bool AwaitsState(const Input& input, const ServiceInstance& instance, Recent& recent);
+
+  std::map<Key, Recent> recent_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_AGENT_CATALOG_STALE_POLICY_H_

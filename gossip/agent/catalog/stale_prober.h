@@ -1,0 +1,104 @@
+// Keeps the instances of lost members in the node's state, also across a restart. Gossip cannot
+// tell a blocked gossip port from a dead host, but a probe of a backend can.
+//
+// Ownership: the node and the roster outlive it. Threads: a reconciler. Errors: none.
+#ifndef SOTTO_GOSSIP_AGENT_CATALOG_STALE_PROBER_H_
+#define SOTTO_GOSSIP_AGENT_CATALOG_STALE_PROBER_H_
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gossip/agent/catalog/backend_probes.h"
+#include "gossip/agent/catalog/last_served_file.h"
+#include "gossip/agent/catalog/stale_policy.h"
+#include "gossip/agent/health_note.h"
+#include "gossip/agent/hosts/roster.h"
+#include "gossip/agent/reconciler.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+// Adds SERVICE_STALE if some lookup serves a stale instance. Any thread can call it.
+void AddStaleNote(const ClusterState& state, std::vector<HealthNote>* notes);
+
+class StaleProber final : public Reconciler {
+ public:
+  static constexpr std::chrono::milliseconds kPause{100};
+
+  struct Options {
+    std::string state_dir;
+    std::vector<std::string> never_stale;  // service names, or "*"
+    Duration show_dead;
+    std::function<bool()> is_evicted;  // whether this node is
+  };
+
+  // Reads the stored instances. Create it before the node runs, and wake it for each change.
+  StaleProber(Node* node, const Roster* roster, Options options);
+
+  bool IsDue() override;
+  bool Step() override;
+  // Stores the instances for the next start. Call it after the last step.
+  void Stop();
+
+ private:
+  using MemberAddress = std::pair<std::string, Endpoint>;
+
+  // Reads the node without copying an instance. Returns whether Update, which does, is needed.
+  bool Observe(Instant now);
+  void Update(Instant now);
+  void DropRestored(const ClusterState& state, Instant now);
+  void ListInstances(const ClusterState& state);
+  void MarkReachedInstances();
+  bool IsReachedInView(const MemberAddress& address) const;
+  std::set<std::string> ListKnownDead() const;
+  // Sets the targets of the probes, and returns their results.
+  StaleSet Probe(const std::vector<ServiceInstance>& selected, bool awaits_contact);
+  void Store();
+  bool IsAlone() const;
+  StalePolicy::Reach CountReach() const;
+  bool IsRemoved(const std::string& member) const;
+  bool IsListedDead(const std::string& member, Instant now) const;
+  bool MayBeStale(const ServiceInstance& instance) const;
+
+  Node& node_;
+  const Roster& roster_;
+  const Options options_;
+  const bool was_alone_;  // no other member was alive when this node stopped
+  const Instant started_;
+  LastServedFile file_;
+  StalePolicy policy_;
+  BackendProbes probes_;
+  // The members and IP addresses of the instances whose checks need a probe of their own.
+  std::set<MemberAddress> reached_;
+  std::set<MemberAddress> unreached_;
+  std::vector<StoredInstance> restored_;        // from the file, until their members return
+  std::map<std::string, Instant> returned_at_;  // of those members
+  Instant cut_off_until_;
+  Instant next_store_;
+  bool must_store_ = false;
+  bool must_update_ = false;
+
+  // Set by Observe.
+  ClusterStateRef state_;
+  std::shared_ptr<const NodeView> view_;
+  std::vector<std::string> awaited_;  // see Roster::Awaited
+  std::set<std::string> known_dead_;  // see StaleSet
+  bool is_alone_ = false;
+  std::pair<size_t, size_t> alive_and_dead_;  // members in `view_`
+
+  // Set by Update.
+  Instant updated_;
+  bool was_cut_off_ = false;
+  std::vector<StoredInstance> instances_;  // from gossip and from `restored_`
+  bool is_settled_ = false;                // time alone changes nothing
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_AGENT_CATALOG_STALE_PROBER_H_

@@ -1,0 +1,34 @@
+#include "gossip/agent/certs/ephemeral_members.h"
+
+#include <memory>
+
+#include "crypto/pki/authority.h"
+#include "crypto/pki/limited_groups.h"
+#include "gossip/agent/certs/issuer_list.h"
+#include "gossip/protocol/event.h"
+
+namespace sotto {
+
+std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
+  const TrustStoreRef trust = node.Trust();
+  std::map<std::string, int64_t> delays;
+  if (trust->record().Entries(kGroupTokenKind).empty() &&
+      trust->record().Entries(kGroupRuleKind).empty()) {
+    // Replacing a compromised CA removes the tokens, and their hosts may rejoin as permanent ones.
+    // Only the hosts of a group with a rule stay ephemeral.
+    const std::shared_ptr<const NodeView> view = node.View();
+    for (const MemberInfo& member : view->members) {
+      if (IsLiving(member.state)) delays.emplace_hint(delays.end(), member.name, 0);
+    }
+    return delays;
+  }
+  for (const auto& [name, certificate] : node.MemberCertificates()) {
+    delays.emplace_hint(delays.end(), name, GroupMarkOf(*certificate).ephemeral_s);
+  }
+  for (const IssuerEntry& issuer : Issuers(trust->record())) {
+    if (const auto known = delays.find(issuer.name); known != delays.end()) known->second = 0;
+  }
+  return delays;
+}
+
+}  // namespace sotto

@@ -1,0 +1,156 @@
+#include "gossip/agent/enroll/host_store.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "crypto/kek/kek.h"
+#include "gossip/agent/keys/database/cluster_identity.h"
+#include "gossip/agent/keys/keyring/key_cache.h"
+#include "gossip/agent/settings.h"
+#include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/error_lines.h"
+#include "gossip/base/status_macros.h"
+#include "store/files/file_info.h"
+#include "store/files/file_rules.h"
+#include "store/files/state_directory.h"
+#include "store/open_store.h"
+#include "store/sql/store_url.h"
+#include "store/systems_table.h"
+#include "store/tables/first_key.h"
+#include "store/tables/key_table.h"
+#include "store/tables/note_rows.h"
+#include "store/tables/owner_rows.h"
+
+namespace sotto {
+namespace {
+
+absl::Status SettingsDiffer(const std::string& message, const std::string& fix) {
+  return WithLine(
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kJoinSettingsDiffer, message), "do",
+      fix + ", then run the same command again.");
+}
+
+absl::StatusOr<KekRingRef> OwnKeks(const AgentConfig& config) {
+  return LookAtKeks(KekSettingsOf(config, ServiceOwner(config)));
+}
+
+// Only sottod can read a KEK from a systemd credential or from its environment. The cluster's KEK
+// is assumed to be that one.
+absl::StatusOr<KekRingRef> KeksFor(const AgentConfig& config, const Joined& joined) {
+  absl::StatusOr<KekRingRef> own = OwnKeks(config);
+  if (own.ok() || joined.gift.kek.empty()) return own;
+  SOTTO_ASSIGN_OR_RETURN(const KekRef kek, ParseKekText(joined.gift.kek));
+  return KekRing::Create(kek, {});
+}
+
+absl::StatusOr<std::shared_ptr<Database>> OpenOrCreate(const AgentConfig& config) {
+  StoreOptions options = StoreOptionsOf(config, ServiceOwner(config));
+  options.create = true;
+  const absl::StatusOr<std::string> path = SqlitePath(config.store.url);
+  if (path.ok()) {
+    SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(*path), 0700));
+    options.also_owner = FolderOwner(FolderOf(*path));
+  }
+  SOTTO_ASSIGN_OR_RETURN(std::shared_ptr<Database> database,
+                         OpenDatabase(config.store.url, options));
+  SOTTO_RETURN_IF_ERROR(CheckStore(*database, /*create=*/true));
+  return database;
+}
+
+absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key,
+                             const KeyPolicy& policy) {
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
+  KeyTable table(database, config.node.cluster);
+  const absl::StatusOr<ClusterRows> rows = table.Read();
+  const bool had_keys = rows.ok() && !rows->keys.empty();
+  if (ErrorCode(rows.status()) != codes::kDbTableMissing) {
+    SOTTO_RETURN_IF_ERROR(rows.status());
+    // Several nodes on one machine can share a file or a local server.
+    const bool has_other_members =
+        std::any_of(rows->members.begin(), rows->members.end(),
+                    [&](const KeyMember& member) { return member.name != config.node.name; });
+    if (has_other_members && rows->FindLive(key->id()) != nullptr) return false;
+    SOTTO_RETURN_IF_ERROR(table.ForgetMember(config.node.name).status());
+    const auto delete_keys = [&](SqlTransaction& transaction) -> absl::Status {
+      for (const KeyRow& row : rows->keys) {
+        SOTTO_RETURN_IF_ERROR(DeleteKeyRow(transaction, config.node.cluster, row.generation));
+      }
+      return DeleteNoteRow(transaction, config.node.cluster, kIdentityNote);
+    };
+    SOTTO_RETURN_IF_ERROR(database->Transact(SqlMode::kLocked, delete_keys));
+  }
+  if (!had_keys)
+    SOTTO_RETURN_IF_ERROR(StoreKeyBesideOtherClusters(*database, key, policy).status());
+  SystemsTable systems(database);
+  SOTTO_RETURN_IF_ERROR(ImportClusterKey(systems, key, policy, /*replace=*/true).status());
+  return true;
+}
+
+// Only the default file in the state directory is certain to hold nothing but this node's keys.
+bool DeleteDefaultStore(const AgentConfig& config) {
+  const std::string path = StateDirectory(config.node.state_dir).PathOf(StateFile::kDatabase);
+  if (config.store.url != "sqlite:" + path) return false;
+  for (const char* suffix : {"-wal", "-shm", "-journal", ""}) unlink((path + suffix).c_str());
+  return true;
+}
+
+bool IsKeyWithheld(const AgentConfig& config, const Joined& joined) {
+  return !joined.gift.withheld.empty() && IsServerStore(config);
+}
+
+}  // namespace
+
+absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
+  if (!offer.gift.store_url.empty() && !IsServerStore(config)) {
+    return SettingsDiffer("the cluster keeps its key in " + RedactStoreUrl(offer.gift.store_url) +
+                              ", but this host is configured for an SQLite file",
+                          "Set store.url and store.password_file for that database");
+  }
+  if (!offer.gift.store_url.empty() && offer.uses_kek && config.encryption.kek.empty()) {
+    return SettingsDiffer("the cluster uses a key-encryption key, but this host has none",
+                          "Set encryption.kek = \"file:PATH\" (join writes the file)");
+  }
+  if (!offer.gift.store_url.empty() || IsRemoteStore(config)) return absl::OkStatus();
+  if (!offer.uses_kek) SOTTO_RETURN_IF_ERROR(OwnKeks(config).status());
+  if (!IsServerStore(config)) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
+  // The join replaces the keys there, so they must be this host's or its new cluster's.
+  IdentityEvidence evidence = ReadIdentityEvidence(config, offer.authority_pem);
+  evidence.accepts_unknown_keys = true;
+  const auto rows = KeyTable(database, config.node.cluster).Read();
+  if (!rows.ok() || rows->members.empty()) return absl::OkStatus();
+  return CheckStoreOwner(config, std::move(evidence), *database);
+}
+
+absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {
+  if (IsKeyWithheld(config, joined)) return true;
+  if (!joined.gift.store_url.empty() || IsRemoteStore(config)) return false;
+  SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, KeksFor(config, joined));
+  const KeyPolicy policy = KeyPolicyOf(config, std::move(keks));
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
+                         ParseClusterKeyText(joined.gift.key, joined.cluster, policy));
+  const absl::StatusOr<bool> replaced = Replace(config, key, policy);
+  const std::string code = ErrorCode(replaced.status());
+  const bool is_damaged = code == codes::kDbCorrupt || code == codes::kDbNotADatabase;
+  return is_damaged && DeleteDefaultStore(config) ? Replace(config, key, policy) : replaced;
+}
+
+absl::Status StoreWithheldKey(const AgentConfig& config, const Joined& joined) {
+  if (!IsKeyWithheld(config, joined)) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const KekRingRef keks, KeksFor(config, joined));
+  SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, ParseClusterKeyText(joined.gift.key, joined.cluster,
+                                                                KeyPolicyOf(config, keks)));
+  SOTTO_ASSIGN_OR_RETURN(key, WithGeneration(key, joined.gift.generation));
+  const AgentConfig::Node& node = config.node;
+  SOTTO_RETURN_IF_ERROR(WriteKeyCache({node.state_dir, node.cluster, node.name},
+                                      keks ? *keks : *PlainCacheKeks(),
+                                      {UnixSeconds(), {{key, KeyState::kActive}}}));
+  return StateDirectory(node.state_dir).Write(StateFile::kAccessRemovals, joined.gift.withheld);
+}
+
+}  // namespace sotto

@@ -1,0 +1,678 @@
+#include "gossip/agent/hosts/roster.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "gossip/agent/hosts/name_cursor.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/protocol/event.h"
+#include "store/files/state_directory.h"
+
+namespace sotto {
+namespace {
+
+// The stored time of absence is this coarse, so that a node rarely writes while a host is down.
+constexpr int64_t kAbsenceStepMs = 600'000;
+constexpr size_t kTombstonesMax = 1'024;
+constexpr size_t kNewcomersMax = 1'024;
+constexpr size_t kCaFingerprintBytesMax = 64;
+constexpr ptrdiff_t kUnverifiedMax = 256;
+constexpr size_t kLeftAddressesMax = 2;  // enough for a dual-stack host
+
+}  // namespace
+
+bool Roster::Exists(const std::string& state_dir) {
+  return StateDirectory(state_dir).Has(StateFile::kRoster);
+}
+
+Roster::Roster(Options options) : options_(std::move(options)) {
+  if (!options_.state_dir.empty()) {
+    const absl::StatusOr<std::string> body =
+        StateDirectory(options_.state_dir).Read(StateFile::kRoster);
+    if (body.ok()) {
+      Parse(*body);
+      return;
+    }
+    if (ErrorCode(body.status()) != codes::kFileMissing) damage_ = body.status();
+  }
+  for (const auto& [name, absent_ms] : options_.peers) hosts_[name].absent_ms = absent_ms;
+}
+
+// Each line is "NAME STATE 1 ABSENT READMITTED BOOT", and " ephemeral" for such a host. More marks
+// can follow. The STATE of an unverified host starts with "?". Older files can have another number
+// in the third column, and a mark "boot=" that replaces BOOT.
+// A tombstone is "NAME forgotten BOOT AGE TIME". A newcomer is "NAME admitted TIME CA".
+void Roster::Parse(const std::string& body) {
+  on_disk_ = body;
+  for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
+    const std::vector<std::string> words = absl::StrSplit(line, ' ');
+    if (Tombstone tombstone; words.size() == 5 && IsValidMemberName(words[0]) &&
+                             words[1] == "forgotten" &&
+                             absl::SimpleAtoi(words[2], &tombstone.boot) &&
+                             absl::SimpleAtoi(words[3], &tombstone.age_ms) &&
+                             absl::SimpleAtoi(words[4], &tombstone.forgotten_unix_ms)) {
+      tombstones_[words[0]] = tombstone;
+    }
+    if (int64_t time = 0; words.size() == 4 && words[1] == "admitted" &&
+                          IsValidMemberName(words[0]) && absl::SimpleAtoi(words[2], &time)) {
+      newcomers_[words[0]] = {words[0], time, words[3]};
+    }
+    Host host;
+    uint32_t state = 0;
+    if (words.size() < 6 || !IsValidMemberName(words[0]) ||
+        !absl::SimpleAtoi(absl::StripPrefix(words[1], "?"), &state) ||
+        !absl::SimpleAtoi(words[3], &host.absent_ms) ||
+        !absl::SimpleAtoi(words[4], &host.readmitted_ms) ||
+        !absl::SimpleAtoi(words[5], &host.last_boot) || state > 2 ||
+        host.readmitted_ms == INT64_MAX) {
+      continue;
+    }
+    host.state = static_cast<State>(state);
+    host.is_unverified = words[1].starts_with('?');
+    for (size_t i = 6; i < words.size(); ++i) ParseMark(words[i], &host);
+    hosts_[words[0]] = host;
+  }
+}
+
+void Roster::ParseMark(const std::string& mark, Host* host) const {
+  host->is_ephemeral |= mark == "ephemeral";
+  host->was_declared_dead |= mark == "dead";
+  host->is_awaited |= mark == "live";
+  host->is_unreported |= mark == "unreported";
+  host->needs_key |= mark == "needs_key";
+  const std::pair<std::string, std::string> parts = absl::StrSplit(mark, '=');
+  const auto& [key, value] = parts;
+  if (uint32_t boot = 0; key == "boot" && absl::SimpleAtoi(value, &boot)) host->last_boot = boot;
+  if (int64_t time = 0; absl::SimpleAtoi(value, &time) && time > 0) {
+    if (key == "returned") host->returned_unix_ms = time;
+    if (key == "died") host->died_unix_ms = time;
+  }
+  if (key == "database" && value == absl::StrCat(options_.database))
+    host->row_boot = host->last_boot;
+  if (key != "at") return;
+  if (const auto address = ParseEndpoint(value); address.ok()) host->left_from.push_back(*address);
+}
+
+void Roster::AppendMarks(const Host& host, std::string* text) const {
+  if (host.state == State::kLive || host.is_awaited) *text += " live";
+  if (host.row_boot == host.last_boot) absl::StrAppend(text, " database=", options_.database);
+  if (host.returned_unix_ms != 0) absl::StrAppend(text, " returned=", host.returned_unix_ms);
+  if (host.is_unreported) *text += " unreported";
+  if (host.needs_key) *text += " needs_key";
+  if (host.was_declared_dead && host.died_unix_ms > 0) {
+    absl::StrAppend(text, " died=", host.died_unix_ms);
+  }
+  for (const Endpoint& address : host.left_from) absl::StrAppend(text, " at=", ToString(address));
+}
+
+void Roster::OnRecord(const ClusterRecord& record) {
+  const std::lock_guard lock(mutex_);
+  histories_ = HistoriesOfNames(record);
+}
+
+HostFate Roster::FateOf(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  return FateLocked(name);
+}
+
+std::vector<std::string> Roster::NamesWith(HostFate fate) const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> names;
+  for (const auto& [name, history] : histories_) {
+    if (FateLocked(name) == fate) names.push_back(name);
+  }
+  return names;
+}
+
+HostFate Roster::FateLocked(const std::string& name) const {
+  const auto history = histories_.find(name);
+  if (history == histories_.end()) return HostFate::kUnaffected;
+  const auto host = hosts_.find(name);
+  return history->second.FateOf(host == hosts_.end() ? 0 : host->second.readmitted_ms + 1);
+}
+
+// The admission times of the members that are being reset, or whose names are revoked.
+// Calls `admitted_at` without the lock, because the node calls OnRecord while it holds its own.
+std::map<std::string, int64_t> Roster::NeededAdmissions(const NodeView& view,
+                                                        const AdmittedAt& admitted_at) const {
+  std::map<std::string, int64_t> admitted;
+  std::unique_lock lock(mutex_);
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self || member.state == MemberState::kForgotten) continue;
+    if (IsRevokedLocked(member.name) || resetting_.contains(member.name)) {
+      admitted.emplace(member.name, 0);
+    }
+  }
+  lock.unlock();
+  for (auto& [name, admitted_ms] : admitted) admitted_ms = admitted_at(name);
+  return admitted;
+}
+
+void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
+                    const std::map<std::string, int64_t>& ephemeral_s) {
+  const std::map<std::string, int64_t> admitted = NeededAdmissions(view, admitted_at);
+  const std::lock_guard lock(mutex_);
+  // Another thread may have brought a newer view.
+  if (view.now < updated_) return;
+  const int64_t elapsed_ms = has_met_member_ ? (view.now - updated_).millis() : 0;
+  updated_ = view.now;
+  if (!first_updated_) first_updated_ = view.now;
+  if (const auto& after = options_.settles_alone_after)
+    has_met_member_ |= view.now - *first_updated_ >= *after;
+  gone_.clear();
+  NameCursor delays(ephemeral_s);
+  auto next = hosts_.begin();
+  for (const MemberInfo& member : view.members) {
+    const auto delay = delays.Find(member.name);
+    const bool is_told = delay != ephemeral_s.end();
+    if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
+    if (member.is_self) continue;
+    // A node that has just started can receive the Leave of a host that it never met. Only the
+    // members that met the host know whether it still counts.
+    const bool has_only_leave =
+        member.state == MemberState::kLeft && member.owner && member.claims->addresses.empty();
+    if (has_only_leave && (!hosts_.contains(member.name) || hosts_[member.name].needs_key))
+      continue;
+    if (const auto at = admitted.find(member.name);
+        at != admitted.end() && IsRevokedLocked(member.name) &&
+        histories_[member.name].FateOf(at->second) == HostFate::kReadmitted) {
+      hosts_[member.name].readmitted_ms = at->second - 1;
+    }
+    const HostFate fate = FateLocked(member.name);
+    const bool is_forgotten = member.state == MemberState::kForgotten;
+    if (is_forgotten || IsRevoked(fate)) {
+      if (const auto host = hosts_.extract(member.name); host && !IsRevoked(fate)) {
+        // A tombstone from another member keeps its date.
+        AddTombstone(member.name, host.mapped(), member.incarnation.boot_number(),
+                     tombstones_.contains(member.name) ? 0 : options_.unix_ms());
+      }
+      // The name of a replaced host still counts, because its successor needs the keys.
+      if (is_forgotten || fate == HostFate::kEvicted) gone_.insert(member.name);
+      next = hosts_.upper_bound(member.name);
+    } else if (hosts_.size() < kHostsMax || hosts_.contains(member.name)) {
+      next = hosts_.try_emplace(next, member.name);
+      Host& host = (next++)->second;
+      host.is_shown = true;
+      See(member, host);
+      if (is_told) host.is_ephemeral = delay->second > 0;
+    }
+  }
+  for (auto entry = hosts_.begin(); entry != hosts_.end();) {
+    auto& [name, host] = *entry;
+    const bool is_shown = std::exchange(host.is_shown, false);
+    host.absent_ms = host.state == State::kLive ? 0 : host.absent_ms + elapsed_ms;
+    if (host.state == State::kLive && !is_shown) host.state = State::kDead;
+    const bool is_dropped = !is_shown && (IsRevokedLocked(name) || HasExpired(host));
+    entry = is_dropped ? hosts_.erase(entry) : std::next(entry);
+  }
+  ApplyResets(view, admitted);
+  std::erase_if(newcomers_, [this](const auto& entry) { return !IsStillNew(entry.second); });
+  for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
+  std::erase_if(tombstones_,
+                [&](const auto& entry) { return entry.second.age_ms > options_.keep_dead_ms; });
+}
+
+void Roster::NoteReset(const MemberInfo& member) {
+  const std::lock_guard lock(mutex_);
+  resetting_[member.name] = {member.incarnation.boot_number(), member.claims->boot_id};
+}
+
+void Roster::ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted) {
+  for (const auto& [name, process] : std::exchange(resetting_, {})) {
+    const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
+    const auto host = hosts_.find(name);
+    if (host == hosts_.end() || member == view.members.end() || member->name != name) continue;
+    // The reset was interrupted, or another host has the name.
+    if (process != std::pair(member->incarnation.boot_number(), member->claims->boot_id)) continue;
+    if (IsLiving(member->state)) {
+      resetting_[name] = process;
+      continue;
+    }
+    // An admission can be dated in the future. If the tombstone were older, the host would count
+    // as a newcomer, and a CA replacement would wait for it.
+    const int64_t admitted_ms = admitted.contains(name) ? admitted.at(name) : 0;
+    AddTombstone(name, host->second, 0, std::max(options_.unix_ms(), admitted_ms));
+    host->second.state = State::kForgotten;
+    host->second.was_reset = true;
+    reset_hosts_.insert(name);
+  }
+}
+
+std::set<std::string> Roster::TakeResetHosts() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(reset_hosts_, {});
+}
+
+void Roster::AddTombstone(const std::string& name, const Host& host, uint32_t boot,
+                          int64_t forgotten_unix_ms) {
+  if (host.is_ephemeral) return;  // each permanent member forgets it after its delay
+  if (tombstones_.size() >= kTombstonesMax && !tombstones_.contains(name)) {
+    tombstones_.erase(std::ranges::max_element(
+        tombstones_, {}, [](const auto& entry) { return entry.second.age_ms; }));
+  }
+  Tombstone& tombstone = tombstones_[name];
+  tombstone.boot = std::max({tombstone.boot, host.last_boot, boot});
+  tombstone.forgotten_unix_ms = std::max(tombstone.forgotten_unix_ms, forgotten_unix_ms);
+}
+
+void Roster::See(const MemberInfo& member, Host& host) {
+  // Gossip about a recent death reaches a restarted node as a suspicion.
+  if (host.was_declared_dead && host.boot == 0 && member.state == MemberState::kSuspect) return;
+  host.boot = std::max<uint32_t>(member.incarnation.boot_number(), 1);
+  if (const auto row = rows_.find(member.name);
+      host.last_boot == 0 && row != rows_.end() && row->second) {
+    host.row_boot = host.boot;
+  }
+  host.last_boot = host.boot;
+  host.is_awaited = host.is_unreported = host.is_unverified = host.needs_key = false;
+  host.left_from.clear();
+  if (member.state == MemberState::kLeft && !host.is_ephemeral) {
+    host.left_from = member.claims->addresses;
+    host.left_from.resize(std::min(host.left_from.size(), kLeftAddressesMax));
+  }
+  if (const auto tombstone = tombstones_.find(member.name);
+      tombstone != tombstones_.end() &&
+      (member.state == MemberState::kAlive || host.boot > tombstone->second.boot)) {
+    tombstones_.erase(tombstone);
+  }
+  if (member.state == MemberState::kDead && !host.was_declared_dead) {
+    DeclareDead(host, (updated_ - member.since).millis());
+  }
+  host.was_declared_dead = member.state == MemberState::kDead;
+  host.is_alive &= IsLiving(member.state);
+  if (IsLiving(member.state)) {
+    // Gossip can report a dead host as suspect, so only `alive` proves a return.
+    if (member.state == MemberState::kAlive && !std::exchange(host.is_alive, true)) {
+      host.returned_unix_ms = options_.unix_ms();
+    }
+    host.state = State::kLive;
+    host.was_reset = false;
+    has_met_member_ = true;
+    return;
+  }
+  // The member table cannot forget a member that left, so the roster remembers that decision.
+  if (host.state == State::kForgotten) return;
+  host.state = member.state == MemberState::kLeft ? State::kLeft : State::kDead;
+}
+
+void Roster::SetDeathListener(std::function<void()> listener) {
+  const std::lock_guard lock(mutex_);
+  death_listener_ = std::move(listener);
+}
+
+void Roster::DeclareDead(Host& host, int64_t dead_ms) const {
+  if (death_listener_) death_listener_();
+  host.was_declared_dead = true;
+  host.is_unreported |= std::exchange(host.is_awaited, false);
+  host.died_unix_ms = options_.unix_ms() - std::clamp<int64_t>(dead_ms, 0, options_.keep_dead_ms);
+}
+
+// Only the wall clock covers the time while this node was down. An implausible reading is ignored.
+int64_t Roster::DeadMs(const Host& host) const {
+  const int64_t dead_ms = options_.unix_ms() - host.died_unix_ms;
+  const bool is_plausible =
+      host.died_unix_ms > 0 && dead_ms >= 0 && dead_ms <= options_.keep_dead_ms;
+  return is_plausible ? dead_ms : host.absent_ms;
+}
+
+// For a host that the member table does not show.
+bool Roster::HasExpired(const Host& host) const {
+  if (host.boot != 0) return true;  // the table has dropped it
+  // This node itself may have been down for longer than the retention time.
+  if (!has_met_member_) return false;
+  return host.absent_ms >
+         (host.state == State::kDead ? options_.keep_dead_ms : options_.keep_left_ms);
+}
+
+// A missing row changes nothing, because a process cannot change its database. A live host with an
+// outdated row may have moved to another database before it started.
+void Roster::NoteRows(std::map<std::string, bool> rows) {
+  const std::lock_guard lock(mutex_);
+  rows_ = std::move(rows);
+  for (const auto& [name, is_current] : rows_) {
+    const auto found = hosts_.find(name);
+    if (found == hosts_.end()) continue;
+    Host& host = found->second;
+    if (host.state == State::kLive) host.row_boot.reset();
+    if (is_current) host.row_boot = host.last_boot;
+  }
+}
+
+template <typename Names, typename Predicate>
+Names Roster::NamesWhere(Predicate matches) const {
+  const std::lock_guard lock(mutex_);
+  Names names;
+  for (const auto& [name, host] : hosts_) {
+    if (matches(name, host)) names.insert(names.end(), name);
+  }
+  return names;
+}
+
+std::set<std::string> Roster::InDatabase(bool is_live) const {
+  return NamesWhere<std::set<std::string>>([is_live](const std::string&, const Host& host) {
+    return (host.state == State::kLive) == is_live && host.row_boot == host.last_boot;
+  });
+}
+
+bool Roster::Forget(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const bool was_newcomer = ForgetNewcomer(name);
+  const auto host = hosts_.find(name);
+  if (host == hosts_.end()) return was_newcomer;
+  AddTombstone(name, host->second, 0, options_.unix_ms());
+  host->second.is_alive = false;
+  host->second.is_awaited = false;
+  return std::exchange(host->second.state, State::kForgotten) != State::kForgotten || was_newcomer;
+}
+
+bool Roster::IsGone(const std::string& name, const Host& host) const {
+  return host.state == State::kForgotten || IsRevokedLocked(name) ||
+         (host.is_ephemeral && host.state != State::kLive);
+}
+
+bool Roster::Remembers(const std::string& name) const {
+  const Census census = Get();
+  return census.Knows(name) || census.gone.contains(name) || VerdictOn(name).has_value();
+}
+
+std::set<std::string> Roster::Gone() const {
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> names = gone_;
+  for (const auto& [name, host] : hosts_) {
+    if (IsGone(name, host)) names.insert(name);
+  }
+  return names;
+}
+
+std::vector<std::string> Roster::Forgotten() const {
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, tombstone] : tombstones_) names.insert(name);
+  for (const auto& [name, host] : hosts_) {
+    if (host.was_reset) names.insert(name);  // an ephemeral host leaves no tombstone
+  }
+  return {names.begin(), names.end()};
+}
+
+Roster::Census Roster::Get() const {
+  const std::lock_guard lock(mutex_);
+  Census census;
+  census.gone = gone_;
+  census.has_met_member = has_met_member_;
+  census.is_self_ephemeral = is_self_ephemeral_;
+  for (const auto& [name, host] : hosts_) {
+    const bool is_live = host.state == State::kLive;
+    if (IsGone(name, host)) {
+      census.gone.insert(name);
+      continue;
+    }
+    if (host.is_unverified) continue;
+    if (host.is_ephemeral) census.ephemeral.insert(census.ephemeral.end(), name);
+    auto& names = is_live ? census.live : host.state == State::kLeft ? census.left : census.dead;
+    names.insert(names.end(), name);
+  }
+  return census;
+}
+
+std::pair<size_t, size_t> Roster::Census::Voters() const {
+  size_t living = live.size() - ephemeral.size() + (is_self_ephemeral ? 0 : 1);
+  if (living + dead.size() == 0) living = live.size() + 1;
+  return {living, living + dead.size()};
+}
+
+std::vector<std::string> Roster::Down() const {
+  return NamesWhere<std::vector<std::string>>([this](const std::string& name, const Host& host) {
+    return !host.is_unverified && host.state <= State::kLeft && !host.is_ephemeral &&
+           !IsRevokedLocked(name);
+  });
+}
+
+std::set<std::string> Roster::Inherited() const {
+  return NamesWhere<std::set<std::string>>([this](const std::string& name, const Host& host) {
+    return host.needs_key && !IsGone(name, host);
+  });
+}
+
+std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
+  const std::lock_guard lock(mutex_);
+  std::map<std::string, int64_t> dead;
+  for (const auto& [name, host] : hosts_) {
+    if (host.was_declared_dead && host.boot == 0 && host.state == State::kDead &&
+        !IsRevokedLocked(name)) {
+      dead[name] = DeadMs(host);
+    }
+  }
+  return dead;
+}
+
+std::vector<std::string> Roster::Awaited() const {
+  return NamesWhere<std::vector<std::string>>([this](const std::string& name, const Host& host) {
+    return host.is_awaited && !IsRevokedLocked(name);
+  });
+}
+
+std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirmed) {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> dead;
+  for (auto& [name, host] : hosts_) {
+    if (host.is_awaited && !host.is_ephemeral && !unconfirmed.contains(name) &&
+        !IsRevokedLocked(name)) {
+      DeclareDead(host, host.absent_ms);
+      dead.push_back(name);
+    }
+    host.is_awaited = false;
+  }
+  return dead;
+}
+
+std::set<std::string> Roster::Unreported() const {
+  return NamesWhere<std::set<std::string>>(
+      [](const std::string&, const Host& host) { return host.is_awaited || host.is_unreported; });
+}
+
+void Roster::MarkReported(const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  if (const auto host = hosts_.find(name); host != hosts_.end()) host->second.is_unreported = false;
+}
+
+std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::pair<std::string, std::vector<Endpoint>>> departed;
+  for (const auto& [name, host] : hosts_) {
+    if (host.state == State::kLeft && !host.left_from.empty() && !IsRevokedLocked(name)) {
+      departed.emplace_back(name, host.left_from);
+    }
+  }
+  std::ranges::stable_sort(departed, {},
+                           [this](const auto& entry) { return hosts_.at(entry.first).absent_ms; });
+  return departed;
+}
+
+std::optional<Roster::Verdict> Roster::VerdictOnHost(const std::string& name,
+                                                     const Host& host) const {
+  if (host.state > State::kLeft || host.is_ephemeral || IsRevokedLocked(name)) return std::nullopt;
+  const bool needs_key = host.row_boot != host.last_boot && (!host.is_unverified || host.needs_key);
+  if (host.state == State::kLeft)
+    return Verdict{name, host.last_boot, Verdict::kLeft, 0, host.absent_ms, needs_key};
+  if (!host.was_declared_dead) return Verdict{name, host.last_boot, Verdict::kMissing};
+  return Verdict{name, host.last_boot, Verdict::kDead, 0, DeadMs(host), needs_key};
+}
+
+std::optional<Roster::Verdict> Roster::VerdictOn(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  if (const auto tombstone = tombstones_.find(name); tombstone != tombstones_.end()) {
+    return Verdict{name, tombstone->second.boot, Verdict::kForgotten,
+                   tombstone->second.forgotten_unix_ms};
+  }
+  const auto host = hosts_.find(name);
+  if (host == hosts_.end() && newcomers_.contains(name)) return Verdict{name};
+  return host == hosts_.end() ? std::nullopt : VerdictOnHost(name, host->second);
+}
+
+std::vector<Roster::Verdict> Roster::VerdictsToCompare() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::pair<int64_t, Verdict>> by_age;
+  for (const auto& [name, tombstone] : tombstones_) {
+    by_age.push_back({tombstone.age_ms,
+                      {name, tombstone.boot, Verdict::kForgotten, tombstone.forgotten_unix_ms}});
+  }
+  for (const auto& [name, host] : hosts_) {
+    const std::optional<Verdict> verdict = VerdictOnHost(name, host);
+    if (!verdict || (host.boot != 0 && verdict->kind != Verdict::kDead && !verdict->needs_key))
+      continue;
+    by_age.emplace_back(host.absent_ms + (host.boot == 0 ? 0 : options_.keep_dead_ms), *verdict);
+  }
+  std::ranges::stable_sort(by_age, {}, [](const auto& entry) { return entry.first; });
+  std::vector<Verdict> verdicts;
+  verdicts.reserve(by_age.size());
+  for (auto& [age_ms, verdict] : by_age) verdicts.push_back(std::move(verdict));
+  return verdicts;
+}
+
+bool Roster::Merge(const Verdict& verdict) {
+  const std::lock_guard lock(mutex_);
+  const auto found = hosts_.find(verdict.name);
+  const auto newcomer = newcomers_.find(verdict.name);
+  const bool forgets_newcomer = newcomer != newcomers_.end() &&
+                                verdict.kind == Verdict::kForgotten &&
+                                (verdict.boot == Verdict::kAnyBoot ||
+                                 verdict.forgotten_unix_ms >= newcomer->second.admitted_ms);
+  if (forgets_newcomer) ForgetNewcomer(verdict.name);
+  if (found == hosts_.end() || verdict.boot < found->second.last_boot) return forgets_newcomer;
+  Host& host = found->second;
+  const bool is_command = verdict.boot == Verdict::kAnyBoot;
+  if (verdict.kind == Verdict::kForgotten) {
+    // A forgotten host can return with the same boot number, and a new host can take its name.
+    if (!is_command && verdict.forgotten_unix_ms < host.returned_unix_ms) return false;
+    const int64_t now_ms = options_.unix_ms();
+    AddTombstone(verdict.name, host, is_command ? 0 : verdict.boot,
+                 is_command ? now_ms : std::min(verdict.forgotten_unix_ms, now_ms));
+    host.is_alive = false;
+    host.is_awaited = false;
+    return std::exchange(host.state, State::kForgotten) != State::kForgotten;
+  }
+  // This node judges the hosts of its member table itself.
+  const std::optional<Verdict> own = VerdictOnHost(verdict.name, host);
+  if (!own || is_command || host.boot != 0 || verdict.kind == Verdict::kMissing) return false;
+  if (verdict.boot == own->boot && verdict.kind <= own->kind) return false;
+  host.state = verdict.kind == Verdict::kLeft ? State::kLeft : State::kDead;
+  if (verdict.kind == Verdict::kDead) DeclareDead(host, verdict.dead_ms);
+  host.was_declared_dead = verdict.kind == Verdict::kDead;
+  host.is_awaited = false;
+  host.last_boot = verdict.boot;
+  return true;
+}
+
+bool Roster::AddUnverified(const Verdict& verdict) {
+  const std::lock_guard lock(mutex_);
+  const std::string& name = verdict.name;
+  const bool has_left = verdict.kind == Verdict::kLeft && verdict.needs_key;
+  if ((verdict.kind != Verdict::kDead && !has_left) || verdict.boot == Verdict::kAnyBoot ||
+      verdict.dead_ms < 0 || verdict.dead_ms > options_.keep_dead_ms) {
+    return false;
+  }
+  if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name)) {
+    return false;
+  }
+  const HostFate fate = FateLocked(name);
+  if (fate == HostFate::kEvicted) return false;
+  const auto is_unverified = [](const auto& entry) { return entry.second.is_unverified; };
+  if (hosts_.size() >= kHostsMax ||
+      std::ranges::count_if(hosts_, is_unverified) >= kUnverifiedMax) {
+    return false;
+  }
+  Host& host = hosts_[name];
+  host.is_unverified = true;
+  if (fate == HostFate::kReplaced) host.readmitted_ms = histories_.at(name).revoked_until_ms;
+  host.last_boot = verdict.boot;
+  host.absent_ms = verdict.dead_ms;
+  host.needs_key = verdict.needs_key;
+  host.state = has_left ? State::kLeft : State::kDead;
+  if (!has_left) DeclareDead(host, verdict.dead_ms);
+  return true;
+}
+
+bool Roster::IsStillNew(const Newcomer& host) const {
+  const auto history = histories_.find(host.name);
+  if (history != histories_.end() && IsRevoked(history->second.FateOf(host.admitted_ms)))
+    return false;
+  const auto tombstone = tombstones_.find(host.name);
+  if (tombstone != tombstones_.end() && tombstone->second.forgotten_unix_ms >= host.admitted_ms)
+    return false;
+  const auto known = hosts_.find(host.name);
+  return known == hosts_.end() || known->second.is_unverified || IsGone(host.name, known->second);
+}
+
+// The tombstone keeps another issuer from adding the host again.
+bool Roster::ForgetNewcomer(const std::string& name) {
+  const auto host = newcomers_.extract(name);
+  if (host) AddTombstone(name, Host(), 0, std::max(options_.unix_ms(), host.mapped().admitted_ms));
+  return !host.empty();
+}
+
+void Roster::AddNewcomer(const Newcomer& host) {
+  if (!IsValidMemberName(host.name) || host.ca.size() > kCaFingerprintBytesMax ||
+      !std::ranges::all_of(host.ca, absl::ascii_isgraph)) {
+    return;
+  }
+  const std::lock_guard lock(mutex_);
+  if (host.admitted_ms <= 0 || !IsStillNew(host)) return;
+  Newcomer& stored = newcomers_[host.name];
+  if (host.admitted_ms > stored.admitted_ms) stored = host;
+  if (newcomers_.size() <= kNewcomersMax) return;
+  newcomers_.erase(std::ranges::min_element(
+      newcomers_, {}, [](const auto& entry) { return entry.second.admitted_ms; }));
+}
+
+std::vector<Roster::Newcomer> Roster::Newcomers() const {
+  const std::lock_guard lock(mutex_);
+  // Expired hosts stay stored, because the clock may be wrong.
+  const int64_t oldest_ms = options_.unix_ms() - options_.keep_dead_ms;
+  std::vector<Newcomer> hosts;
+  for (const auto& [name, host] : newcomers_) {
+    if (host.admitted_ms >= oldest_ms && IsStillNew(host)) hosts.push_back(host);
+  }
+  std::ranges::stable_sort(hosts, {}, &Newcomer::admitted_ms);
+  return hosts;
+}
+
+absl::Status Roster::Save() {
+  if (options_.state_dir.empty()) return absl::OkStatus();
+  const std::lock_guard saving(save_mutex_);
+  std::string text;
+  text.reserve(on_disk_.size());
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [name, host] : hosts_) {
+      const State state = host.state == State::kLive ? State::kDead : host.state;
+      const char* mark = host.is_ephemeral ? " ephemeral" : host.was_declared_dead ? " dead" : "";
+      // COMPAT(0.9.0): without the 1, it refuses a CA rotation while the host is down.
+      absl::StrAppend(&text, name, host.is_unverified ? " ?" : " ", static_cast<int>(state), " 1 ",
+                      host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ", host.readmitted_ms,
+                      " ", host.last_boot, mark);
+      AppendMarks(host, &text);
+      text += '\n';
+    }
+    for (const auto& [name, tombstone] : tombstones_) {
+      absl::StrAppend(&text, name, " forgotten ", tombstone.boot, " ",
+                      tombstone.age_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
+                      tombstone.forgotten_unix_ms, "\n");
+    }
+    for (const auto& [name, host] : newcomers_) {
+      absl::StrAppend(&text, name, " admitted ", host.admitted_ms, " ", host.ca, "\n");
+    }
+  }
+  if (text == on_disk_) return absl::OkStatus();
+  absl::Status status = StateDirectory(options_.state_dir).Write(StateFile::kRoster, text);
+  if (status.ok()) on_disk_ = std::move(text);
+  return status;
+}
+
+}  // namespace sotto

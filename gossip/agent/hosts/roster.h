@@ -1,0 +1,240 @@
+// The hosts that a node counts as members of the cluster, including those that are down.
+//
+// The member table forgets absent hosts when the whole cluster restarts. The roster does not. It
+// decides who counts toward the schedule's majority, and who `keys rotate --now` would lock out.
+// A host drops out when it is reset, forgotten or evicted, or after the table's retention time.
+// An ephemeral host counts only while it is live. A forgotten host leaves a tombstone, so that
+// nodes that were down can learn of it.
+//
+// It is stored in the file `roster` of the state directory. Absence is measured by the steady
+// clock while this node runs and has met a member, so a wrong clock makes it forget nobody.
+// Threads: every method from any thread. The constructor and Save block on the disk.
+#ifndef SOTTO_GOSSIP_AGENT_HOSTS_ROSTER_H_
+#define SOTTO_GOSSIP_AGENT_HOSTS_ROSTER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "crypto/pki/admission_entries.h"
+#include "gossip/node.h"
+#include "gossip/protocol/options.h"
+
+namespace sotto {
+
+class Roster {
+ public:
+  // A full member table, and as many hosts again that the table no longer shows.
+  static constexpr size_t kHostsMax = 2 * ProtocolOptions().members_max;
+
+  struct Options {
+    std::string state_dir;  // empty: nothing is stored
+    int64_t keep_dead_ms = int64_t{7} * 86'400'000;
+    int64_t keep_left_ms = int64_t{2} * 86'400'000;
+    // How long ago each known peer was seen. Used if there is no roster yet, as after an upgrade.
+    std::map<std::string, int64_t> peers = {};
+    // Dates deaths, returns and tombstones. A wrong clock affects only the age of a death, and
+    // which tombstones are accepted.
+    std::function<int64_t()> unix_ms = [] { return int64_t{0}; };
+    // A sole replica may never meet a member, so after this time it acts as if it had.
+    std::optional<Duration> settles_alone_after = {};
+    // Identifies this node's database. What NoteRows learned about another one is discarded.
+    uint64_t database = 0;
+  };
+
+  struct Census {
+    std::set<std::string> live;  // without this node
+    std::set<std::string> dead;
+    std::set<std::string> left;
+    // Names that no longer count, although the member table or the key table may list them.
+    std::set<std::string> gone;
+    std::set<std::string> ephemeral;  // of `live`
+    bool is_self_ephemeral = false;
+    bool has_met_member = false;  // since this node's start
+
+    // The members that count toward the schedule's majority, this node included: the live ones, and
+    // all of them. Ephemeral members count only if no other member does.
+    std::pair<size_t, size_t> Voters() const;
+    bool Knows(const std::string& name) const {
+      return live.contains(name) || dead.contains(name) || left.contains(name);
+    }
+  };
+  // What became of a permanent host that is not live. Members exchange verdicts. The later boot
+  // wins, and then the later kind.
+  struct Verdict {
+    enum Kind : uint8_t { kMissing, kDead, kLeft, kForgotten };  // as in host_verdicts.proto
+    static constexpr uint32_t kAnyBoot = UINT32_MAX;             // for an operator's command
+    std::string name;
+    uint32_t boot = 0;  // the host's last known boot number
+    Kind kind = kMissing;
+    int64_t forgotten_unix_ms = 0;
+    int64_t dead_ms = 0;     // for how long the host has been dead, or since it left
+    bool needs_key = false;  // it is not known to use the sender's database
+  };
+  // A permanent host that has a certificate, and that this node has not met.
+  struct Newcomer {
+    std::string name;
+    int64_t admitted_ms = 0;
+    std::string ca;  // the fingerprint of its certificate's CA
+  };
+  // When the host behind a member's certificate was admitted; 0 if that is unknown.
+  using AdmittedAt = std::function<int64_t(const std::string& name)>;
+
+  static bool Exists(const std::string& state_dir);
+  explicit Roster(Options options);
+  // STATE_CORRUPT if the file was damaged.
+  const absl::Status& damage() const { return damage_; }
+  const Options& options() const { return options_; }
+
+  // `listener` runs whenever a host is declared dead. It must not block or call the roster.
+  void SetDeathListener(std::function<void()> listener);
+
+  void OnRecord(const ClusterRecord& record);
+  // `ephemeral_s` is above 0 for ephemeral members. A host that it omits stays what it was.
+  void Update(const NodeView& view, const AdmittedAt& admitted_at,
+              const std::map<std::string, int64_t>& ephemeral_s = {});
+  // These hosts have a row in this node's database. The value says whether the row is up to date.
+  void NoteRows(std::map<std::string, bool> rows);
+  // The live hosts, or the other hosts, whose last process used this node's database.
+  std::set<std::string> InDatabase(bool is_live) const;
+  // Returns whether the host was counted.
+  bool Forget(const std::string& name);
+  // The member is being reset. Update forgets it when this process of it has left or died.
+  void NoteReset(const MemberInfo& member);
+  // The hosts that were forgotten in that way since the last call.
+  std::set<std::string> TakeResetHosts();
+  // Judges the latest host with this name that the node has seen.
+  HostFate FateOf(const std::string& name) const;
+  bool IsEvicted(const std::string& name) const { return FateOf(name) == HostFate::kEvicted; }
+  // Sorted. Only names with a revocation in the record are considered.
+  std::vector<std::string> NamesWith(HostFate fate) const;
+  // The hosts that were reset, and the permanent hosts that were forgotten. Sorted.
+  std::vector<std::string> Forgotten() const;
+  Census Get() const;
+  // Whether a host has had this name, even if it no longer counts.
+  bool Remembers(const std::string& name) const;
+  // Census::gone alone, which is much cheaper in a large cluster.
+  std::set<std::string> Gone() const;
+  // The hosts in `dead` and `left` of the census, sorted.
+  std::vector<std::string> Down() const;
+  // The hosts from AddUnverified that need an old key.
+  std::set<std::string> Inherited() const;
+  // The permanent hosts that count as dead, although the member table has not shown them since
+  // the start. The value is the time since the death in milliseconds.
+  std::map<std::string, int64_t> DeadBeforeStart() const;
+  // The hosts that were live when this node stopped, and of which it has no news yet. Sorted.
+  std::vector<std::string> Awaited() const;
+  // Declares the awaited permanent hosts dead, except those in `unconfirmed`. Returns their names.
+  std::vector<std::string> EndWait(const std::set<std::string>& unconfirmed);
+  // The awaited hosts, and those that were awaited and whose death has not been reported yet.
+  std::set<std::string> Unreported() const;
+  void MarkReported(const std::string& name);
+  // The permanent hosts that this node saw leave, with their addresses. The most recent come first.
+  std::vector<std::pair<std::string, std::vector<Endpoint>>> Departed() const;
+
+  std::optional<Verdict> VerdictOn(const std::string& name) const;
+  // The tombstones, and the hosts that the member table has not shown since the start. The most
+  // recent come first. For new members, the dead hosts of the member table follow, and those that
+  // left and need a key.
+  std::vector<Verdict> VerdictsToCompare() const;
+  // Applies a member's verdict on a known host. Returns whether it changed the host's state.
+  bool Merge(const Verdict& verdict);
+  // Adds a host that this node never met, if it is dead or needs a key. Returns whether it did.
+  // The only evidence is one member's verdict, so the host is not part of the census. An evicted
+  // host is not added.
+  bool AddUnverified(const Verdict& verdict);
+
+  // A newcomer is not part of the census, so only a CA replacement waits for it. It drops out when
+  // it is met, forgotten or revoked, or after the retention time of dead hosts.
+  void AddNewcomer(const Newcomer& host);
+  // The oldest come first.
+  std::vector<Newcomer> Newcomers() const;
+
+  // Writes the file if it changed. STATE_UNWRITABLE.
+  absl::Status Save();
+
+ private:
+  enum class State : uint8_t { kDead = 0, kLeft = 1, kForgotten = 2, kLive = 3 };
+  struct Host {
+    State state = State::kDead;
+    bool is_ephemeral = false;
+    // The member table last showed it as dead. A host that was live is also stored as kDead.
+    bool was_declared_dead = false;
+    bool was_reset = false;  // not stored
+    bool is_awaited = false;
+    bool is_unreported = false;       // it was awaited, and no event has reported its death
+    bool is_unverified = false;       // from AddUnverified
+    bool needs_key = false;           // as in the verdict that added an unverified host
+    int64_t died_unix_ms = 0;         // 0: unknown
+    std::vector<Endpoint> left_from;  // its addresses, if it has left
+    bool is_shown = false;            // by the member table; set only during Update
+    bool is_alive =
+        false;  // not stored; `returned_unix_ms` is the start of its current live period
+    int64_t absent_ms = 0;
+    int64_t readmitted_ms = 0;  // the eviction of this name that the host is known to be newer than
+    int64_t returned_unix_ms = 0;      // when this node last saw it become live
+    uint32_t last_boot = 0;            // as `boot`, but stored
+    std::optional<uint32_t> row_boot;  // the last boot that used this node's database
+    uint32_t boot = 0;  // not stored; 0: the member table has not shown it since this start
+  };
+
+  struct Tombstone {
+    uint32_t boot = 0;
+    int64_t age_ms = 0;
+    int64_t forgotten_unix_ms = 0;
+  };
+
+  // Calls `matches` with the mutex held.
+  template <typename Names, typename Predicate>
+  Names NamesWhere(Predicate matches) const;
+  void Parse(const std::string& body);
+  void ParseMark(const std::string& mark, Host* host) const;
+  void AppendMarks(const Host& host, std::string* text) const;
+  void DeclareDead(Host& host, int64_t dead_ms) const;
+  int64_t DeadMs(const Host& host) const;
+  void AddTombstone(const std::string& name, const Host& host, uint32_t boot,
+                    int64_t forgotten_unix_ms);
+  std::optional<Verdict> VerdictOnHost(const std::string& name, const Host& host) const;
+  void See(const MemberInfo& member, Host& host);
+  void ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted);
+  bool IsGone(const std::string& name, const Host& host) const;
+  HostFate FateLocked(const std::string& name) const;
+  bool IsRevokedLocked(const std::string& name) const { return IsRevoked(FateLocked(name)); }
+  std::map<std::string, int64_t> NeededAdmissions(const NodeView& view,
+                                                  const AdmittedAt& admitted_at) const;
+  bool HasExpired(const Host& host) const;
+  bool IsStillNew(const Newcomer& host) const;
+  bool ForgetNewcomer(const std::string& name);
+
+  const Options options_;
+  absl::Status damage_;
+  mutable std::mutex mutex_;  // guards what follows
+  std::function<void()> death_listener_;
+  std::map<std::string, Host> hosts_;
+  std::map<std::string, Tombstone> tombstones_;
+  std::map<std::string, NameHistory> histories_;  // of the names with a revocation
+  std::map<std::string, Newcomer> newcomers_;
+  std::map<std::string, bool> rows_;  // of the last NoteRows, for hosts that are met after it
+  std::set<std::string> gone_;
+  std::map<std::string, std::pair<uint32_t, BootId>> resetting_;  // with the boot number and id
+  std::set<std::string> reset_hosts_;
+  bool has_met_member_ = false;
+  bool is_self_ephemeral_ = false;
+  Instant updated_;
+  std::optional<Instant> first_updated_;
+  std::mutex save_mutex_;  // held during Save; guards on_disk_
+  std::string on_disk_ = "none";
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_AGENT_HOSTS_ROSTER_H_

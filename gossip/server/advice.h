@@ -1,0 +1,35 @@
+// The advice of the code pages for this node's setup, with its values in place of the examples.
+#ifndef SOTTO_GOSSIP_SERVER_ADVICE_H_
+#define SOTTO_GOSSIP_SERVER_ADVICE_H_
+
+#include <atomic>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "gossip/server/codes/codes.h"
+#include "gossip/server/config/config.h"
+
+namespace sotto {
+
+struct RealValues {
+  // What the pages say, and what it is here: {"7950", "7952"}.
+  std::vector<std::pair<std::string, std::string>> replacements;
+  // Bits of NodeSetup. Copies share them, because a reload can change the node's certificate.
+  std::shared_ptr<std::atomic<int>> setup = std::make_shared<std::atomic<int>>(0);
+};
+RealValues RealValuesOf(const Config& config, bool is_embedded = false);
+
+// The fix of a page, to be pasted on this machine.
+std::string Advise(const CodeInfo& page, const RealValues& values);
+
+// The error's code and message, and then the cause and the fix from its page.
+std::string AdviceText(const absl::Status& error, const RealValues& values = {});
+// Stores the fix for this node in the error, for an AdviceText that has no values.
+absl::Status WithRealValues(absl::Status error, const RealValues& values);
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_SERVER_ADVICE_H_

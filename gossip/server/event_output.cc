@@ -1,0 +1,87 @@
+#include "gossip/server/event_output.h"
+
+#include <chrono>
+#include <utility>
+
+#include "gossip/agent/certs/issuer.h"
+#include "gossip/agent/settings.h"
+#include "gossip/base/clock.h"
+#include "gossip/server/evidence_text.h"
+#include "gossip/server/log/event_log.h"
+#include "store/files/file_info.h"
+#include "store/files/node_state.h"
+
+namespace sotto {
+
+EventOutput::EventOutput(const Config& config, DaemonLog* log)
+    : log_(log),
+      handlers_(config.handlers,
+                HandlerIdentity{config.node.cluster, config.node.name, config.admin.socket},
+                config.node.tags, [log](const LogRecord& record) { log->Write(record); }) {}
+
+void EventOutput::LoadHandlers(const Config& config, NodeOptions& node) {
+  const std::string& state_dir = config.node.state_dir;
+  const auto stored = NodeState::Read(state_dir, config.node.cluster, config.node.name);
+  // Without the file, a host that has started before comes from 0.9.0, or has lost it.
+  const bool is_first_start = stored.ok() && stored->boot_number <= 1;
+  // The database names all running replicas. Another host without contacts may be dialed later.
+  const bool can_found = !PolicyOf(config).peers_return || FileExists(CaKeyPathIn(state_dir));
+  const bool is_founder = can_found && node.join.empty() && node.hints.empty();
+  handlers_.HoldUserEvents(true);
+  handlers_.Load(state_dir, /*is_new_host=*/is_first_start && !is_founder);
+  node.on_join_history = std::bind_front(&HandlerRunner::OnJoinHistory, &handlers_);
+}
+
+void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view) {
+  const LogRecord record = ToLogRecord(event);
+  log_->Write(record);
+  RingEvent shown = ToRingEvent(event, UnixMillis());
+  if (event.kind == EventKind::kSuspected || event.kind == EventKind::kDied) {
+    const std::string evidence = LastEvidence(agent.node().CasesOf(event.member));
+    if (!evidence.empty()) {
+      shown.detail += (shown.detail.empty() ? "" : "; ") + evidence;
+    }
+  }
+  events_.Append(std::move(shown));
+  const MemberInfo* member = nullptr;
+  for (const MemberInfo& row : view.members) {
+    if (row.name == event.member) member = &row;
+  }
+  if (agent.MayActOn(event)) handlers_.OnEvent(record.event, event, member);
+}
+
+void EventOutput::OnRecord(const LogRecord& record) {
+  const bool has_ended = record.event == "lock_released" || record.event == "lock_expired";
+  if (!has_ended && record.event != "lock_acquired" && record.event != "cluster_changed") return;
+  RingEvent shown{.unix_ms = UnixMillis(), .event = record.event};
+  for (const auto& [key, value] : record.fields) {
+    if (key == "member") shown.member = value;
+    if (key == "action") shown.detail = value;
+    if (key == "lock") shown.detail += "lock " + value;
+    if (key == "fence") shown.detail += ", token " + value;
+    if (key == "held_s" && has_ended) shown.detail += ", held for " + value + " s";
+  }
+  events_.Append(std::move(shown));
+}
+
+void EventOutput::OnUserEvent(const UserEvent& event) {
+  RingEvent shown = ToRingEvent(event, UnixMillis());
+  shown.said->replayed |= handlers_.OnUserEvent(event);
+  events_.Append(std::move(shown));
+}
+
+void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query, bool program_answers) {
+  events_.Append(ToRingEvent(query, UnixMillis()));
+  const std::chrono::steady_clock::time_point deadline{
+      std::chrono::nanoseconds(query.deadline.nanos())};
+  const auto answer = [node = &agent.node(), id = query.id](const std::string& payload) {
+    // An error is harmless: the query may have expired while the handler ran.
+    node->Answer(id, payload).IgnoreError();
+  };
+  const HandlerMessage message{query.from, query.name, query.payload};
+  if (handlers_.OnQuery(message, deadline, answer) || program_answers) return;
+  // The empty answer keeps the querying node from waiting.
+  if (!responders_.Offer(query)) answer("");
+}
+
+}  // namespace sotto

@@ -1,0 +1,132 @@
+// Runs the programs of [[handler]] on events, user events and queries.
+//
+// Each handler has a worker of its own: one run at a time, in the order of the events. What waits
+// is bounded; what does not fit is dropped and counted. docs/handlers.md has what a program is
+// given: its environment holds nothing of the daemon's own.
+// Waiting user events outlast a reload and a restart (handled_events.h).
+// Threads: every method from any thread, but Replace and Stop one at a time. Only they, Load and
+// the destructor block. `answer` of a query is called on a worker's thread.
+#ifndef SOTTO_GOSSIP_SERVER_HANDLERS_HANDLER_RUNNER_H_
+#define SOTTO_GOSSIP_SERVER_HANDLERS_HANDLER_RUNNER_H_
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "gossip/base/log.h"
+#include "gossip/protocol/event.h"
+#include "gossip/protocol/statement.h"
+#include "gossip/server/config/handlers.h"
+#include "gossip/server/handlers/handled_events.h"
+
+namespace sotto {
+
+class HandledEventsFile;
+class HandlerWorker;
+struct HandlerJob;
+
+struct HandlerIdentity {
+  std::string cluster;
+  std::string node;
+  std::string admin_socket;  // for a `sotto` that the program calls
+};
+
+// How one handler does.
+struct HandlerStats {
+  std::vector<std::string> on;
+  std::string program;
+  uint64_t runs = 0;       // ended, well or not
+  uint64_t failed = 0;     // of them, not with 0 in time
+  uint64_t dropped = 0;    // events that found the queue full
+  size_t waiting = 0;      // events in the queue
+  std::string last_error;  // empty while the last run went well
+  uint64_t worker = 0;     // whose counts these are: a changed handler begins with new ones
+};
+
+// A query as a handler sees it.
+struct HandlerMessage {
+  std::string from;
+  std::string name;
+  std::string payload;
+};
+
+class HandlerRunner {
+ public:
+  using Clock = std::chrono::steady_clock;
+  using Answer = std::function<void(std::string payload)>;
+
+  HandlerRunner(std::vector<HandlerConfig> handlers, HandlerIdentity identity,
+                std::vector<Tag> tags, LogSink log);
+  ~HandlerRunner();
+  HandlerRunner(const HandlerRunner&) = delete;
+  HandlerRunner& operator=(const HandlerRunner&) = delete;
+
+  // Reads the state file, and queues the runs that the previous process left. Call it before the
+  // first event. `is_new_host` applies if there is no file. Without this call, nothing is stored.
+  void Load(const std::string& state_dir, bool is_new_host);
+  // Stores changes in the background, and retries a failed write. Call it every few seconds.
+  void Tick();
+  // As NodeOptions::on_join_history.
+  void OnJoinHistory(std::span<const Hash256> ids);
+
+  // `what` is the event's word as the log has it, "member_died"; `member` is the row it is about,
+  // null where there is none.
+  void OnEvent(std::string_view what, const Event& event, const MemberInfo* member);
+  // Returns whether the event has arrived before, or precedes the host's first join.
+  bool OnUserEvent(const UserEvent& event);
+  // Every handler that fits runs; the first to end well answers. One that would begin after
+  // `deadline` is not begun. False if none fits.
+  bool OnQuery(const HandlerMessage& message, Clock::time_point deadline, Answer answer);
+
+  // Unchanged handlers are not disturbed. A changed handler's run is terminated (SIGTERM, then
+  // SIGKILL), and its queue stays (handler_successors.h).
+  void Replace(std::vector<HandlerConfig> handlers);
+  // While a start or a stop could interrupt their runs, user events should wait in the queues.
+  void HoldUserEvents(bool hold);
+  // Terminates all runs, starts no more, and stores the queues.
+  void Stop();
+  void SetTags(std::vector<Tag> tags);
+  std::vector<HandlerStats> Stats() const;
+
+ private:
+  // These four need the mutex.
+  bool Offer(const HandlerJob& job, const std::function<bool(const HandlerWorker&)>& skips = {});
+  HandlerJob MakeJob(std::string_view event, std::string what) const;
+  HandlerJob MakeUserEventJob(std::shared_ptr<QueuedEvent> event) const;
+  std::vector<HandlerConfig> Configs() const;
+
+  void Restore(const std::vector<HandlerQueue>& queues);
+  void Store();
+  std::string Encode() const;
+  void LogDropped(const HandlerConfig& handler, size_t count, const char* reason) const;
+
+  const HandlerIdentity identity_;
+  const LogSink log_;
+  std::unique_ptr<HandledEventsFile> file_;  // null before Load; never flushed with the mutex held
+  mutable std::mutex mutex_;                 // guards what follows
+  std::vector<Tag> tags_;
+  HandledEvents handled_;
+  std::vector<std::shared_ptr<HandlerWorker>> workers_;
+  uint64_t workers_made_ = 0;
+  bool holds_user_events_ = false;
+  bool is_stopped_ = false;
+};
+
+// One line of JSON about the member that an event is about, with its newline.
+std::string MemberLine(std::string_view what, const Event& event, const MemberInfo* member);
+
+// The variables that tell a program this node's tags: SOTTO_TAGS holds all as a JSON object, and
+// SOTTO_TAG_ZONE the value of "zone". What no variable can hold becomes "_" in its name; where that
+// gives two tags one name, neither has it.
+std::vector<std::pair<std::string, std::string>> TagVariables(const std::vector<Tag>& tags);
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_SERVER_HANDLERS_HANDLER_RUNNER_H_

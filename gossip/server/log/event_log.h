@@ -1,0 +1,26 @@
+// Events of the node as the log and the API tell them.
+#ifndef SOTTO_GOSSIP_SERVER_LOG_EVENT_LOG_H_
+#define SOTTO_GOSSIP_SERVER_LOG_EVENT_LOG_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "gossip/base/log.h"
+#include "gossip/node.h"
+#include "gossip/protocol/event.h"
+#include "gossip/protocol/said.h"
+#include "gossip/server/event_ring.h"
+
+namespace sotto {
+
+RingEvent ToRingEvent(const Event& event, int64_t unix_ms);
+RingEvent ToRingEvent(const UserEvent& event, int64_t unix_ms);
+RingEvent ToRingEvent(const ReceivedQuery& query, int64_t unix_ms);
+
+// `member_joined member=gw-2 incarnation=3.1`; about this node, `node_isolated …`. What an operator
+// should look at is a warning; what happens in every healthy cluster is not.
+LogRecord ToLogRecord(const Event& event);
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_SERVER_LOG_EVENT_LOG_H_

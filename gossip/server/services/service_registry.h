@@ -1,0 +1,157 @@
+// The service instances that this node offers. The registry takes their definitions from the
+// configuration and the admin API, runs their checks, stores them, and publishes their records.
+//
+// A change through the API is stored before it is published. A drain is published first, and a
+// change of health is not stored, so a full or stalled disk cannot keep a backend in service.
+// Threads: every method from any thread. Summary() waits for neither the disk nor the node.
+// Ownership: call Stop() or destroy the registry before the node that `publish` uses.
+// Errors: SERVICE_INVALID, SERVICE_UNKNOWN, SERVICE_IN_CONFIG, SERVICE_NO_TTL, CHECK_NOT_LOCAL,
+// SERVICE_DRAINING, STATE_UNWRITABLE, NOT_PERMITTED, and those of `publish`.
+#ifndef SOTTO_GOSSIP_SERVER_SERVICES_SERVICE_REGISTRY_H_
+#define SOTTO_GOSSIP_SERVER_SERVICES_SERVICE_REGISTRY_H_
+
+#include <atomic>
+#include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "gossip/base/log.h"
+#include "gossip/base/worker_pool.h"
+#include "gossip/server/services/check_thread.h"
+#include "gossip/server/services/local_service.h"
+#include "gossip/server/services/probe.h"
+#include "gossip/server/services/service_file.h"
+#include "gossip/server/services/service_summary.h"
+#include "gossip/state/state_update.h"
+
+namespace sotto {
+
+class ServiceRegistry {
+ public:
+  using Publish = std::function<absl::Status(const StateUpdate&)>;
+
+  // Reads the file in `state_dir`, which must be locked. It starts nothing.
+  ServiceRegistry(const std::string& state_dir, const std::vector<ServiceConfig>& configured,
+                  LogSink log, HostBoot boot = ReadHostBoot());
+  ~ServiceRegistry() { Stop(/*for_restart=*/false); }
+  ServiceRegistry(const ServiceRegistry&) = delete;
+  ServiceRegistry& operator=(const ServiceRegistry&) = delete;
+
+  // The records for NodeOptions::services. One that does not fit beside `keys` becomes a finding.
+  // The instances that the file lists have priority over those that are new in the configuration.
+  std::vector<Service> FirstOffers(const StateEntries& keys);
+  // Starts the checks. The addresses are as for RunProbe. Call it before any of the changes below.
+  void Begin(Publish publish, const Endpoint& own_address,
+             std::vector<std::string> allowed_networks = {});
+  // Retries what could not be published, stored or started. Call it every few seconds.
+  void Tick();
+  // Ends the checks. For a restart, it stores the health for the next process.
+  void Stop(bool for_restart);
+
+  // Replaces the instances of the configuration, all or none.
+  absl::Status Configure(const std::vector<ServiceConfig>& configured);
+  // Applies the embedding program's update. `publish` gets it with the operator's drains added.
+  // Unlike the other changes, it also works before FirstOffers and Begin.
+  absl::Status UpdateFromProgram(StateUpdate update, const Publish& publish);
+  // An application `user` can change only its own instances. They stay its own if an operator
+  // changes them.
+  absl::StatusOr<LocalService> Add(const ServiceConfig& service, AppUser user = {});
+  absl::StatusOr<LocalService> Remove(const std::string& id, AppUser user = {});
+  // A drain waits at most 2 s for the disk. If the flag is not stored by then, it still takes
+  // effect, and the error says so. An undrain fails if a drain arrives while it waits for the disk.
+  // An application cannot end the operator's drain, even by removing and adding the instance.
+  // An undrain starts a recheck (LocalService::EndDrain), and does not wait for its result.
+  absl::StatusOr<LocalService> SetDraining(const std::string& id, bool draining, AppUser user = {});
+  // The same for all instances. Between the two calls, new instances start drained, and only an
+  // operator can undrain one.
+  absl::Status DrainHost();
+  absl::Status UndrainHost();
+  // For an instance with a TTL check.
+  absl::StatusOr<LocalService> Report(const std::string& id, bool passing, AppUser user = {});
+
+  LocalServices List() const;
+  ServiceSummary Summary() const;
+  // Checks in the background whether the operator has deleted services.corrupt.
+  void RecheckLoss();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  using Edit = std::function<void(LocalServices&)>;
+
+  struct RunningCheck {
+    ServiceConfig config;      // as the thread has it
+    Clock::time_point expiry;  // of a TTL check
+    std::unique_ptr<CheckThread> thread;
+    Clock::time_point started = Clock::now();
+    uint64_t rechecks = 0;  // of the instance, when the thread started
+
+    // When the instance is removed unless a report arrives.
+    Clock::time_point Removal() const;
+  };
+
+  // These two need change_mutex_.
+  absl::Status StoreAndCommit(const Edit& edit);
+  absl::Status SaveNow(bool with_health = false);
+  void SaveInBackground();
+  absl::Status SaveWithTimeout();
+  absl::StatusOr<LocalService> Drain(const std::string& id, AppUser user);
+  absl::StatusOr<LocalService> Undrain(const LocalService& service);
+  absl::StatusOr<LocalService> Find(const std::string& id) const;
+  // Removes the instances whose TTL expired at least `remove_after` ago.
+  void RemoveExpired();
+  // The steps of the check threads.
+  Clock::time_point Probe(const ServiceConfig& service, const CheckThread& thread);
+  Clock::time_point Expire(const std::string& id, Duration ttl, const CheckThread& thread);
+
+  // These need mutex_.
+  absl::Status Commit(const Edit& edit);
+  LocalServices Edited(LocalServices services, const Edit& edit) const;
+  StoredServices ServicesToStore() const;
+  void CountResult(LocalService& service, const CheckResult& result);
+  void Offer(const LocalService& service);
+  bool IsDrainedByOperator(const std::string& id) const;
+  void PruneOperatorDrains();
+  void SyncChecks();
+  void UpdateSummary();
+
+  const LogSink log_;
+  Publish publish_;
+  Endpoint own_address_;
+  std::vector<std::string> allowed_networks_;
+
+  std::mutex change_mutex_;  // one change of definitions or flags at a time; guards file_
+  ServiceFile file_;
+
+  mutable std::mutex mutex_;  // taken after change_mutex_; guards what follows
+  LocalServices services_;
+  std::set<std::string> stored_ids_;                 // in the file at the start
+  std::map<std::string, absl::Status> unpublished_;  // by id, with the reason
+  std::map<std::string, RunningCheck> checks_;
+  std::vector<std::unique_ptr<CheckThread>> stopped_checks_;  // until their threads end
+  absl::Status save_status_;
+  uint64_t checks_passed_ = 0, checks_failed_ = 0;
+  bool is_host_drained_ = false;
+  std::vector<std::string> operator_drains_;  // as in StoredServices
+  uint64_t drains_ = 0;  // counts all drain requests, so that UndrainHost can notice a later one
+  bool is_stopped_ = false;
+
+  mutable std::mutex summary_mutex_;  // taken last
+  ServiceSummary summary_;
+
+  std::atomic<bool> is_save_queued_{false};
+  std::atomic<bool> is_retry_queued_{false};
+  std::atomic<bool> is_loss_check_queued_{false};
+  WorkerPool saver_{"sotto-services", 1};
+  WorkerPool drain_saver_{"sotto-drains", 1};  // outlasts Stop(), as a request can
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_SERVER_SERVICES_SERVICE_REGISTRY_H_

@@ -1,0 +1,48 @@
+#include "gossip/server/services/state_sync_watch.h"
+
+#include <string_view>
+
+#include "gossip/agent/findings/services.h"
+#include "gossip/protocol/action.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::chrono::seconds kSyncFailureSpan{30};
+// A node that still needs a sync retries after at most 30 s. After a longer pause, gossip or
+// another member's sync has repaired the state.
+constexpr std::chrono::seconds kSyncFailureExpiry{60};
+
+std::string RecordField(const LogRecord& record, std::string_view name) {
+  for (const auto& [key, value] : record.fields) {
+    if (key == name) return value;
+  }
+  return "";
+}
+
+}  // namespace
+
+void StateSyncWatch::OnRecord(const LogRecord& record, Clock::time_point now) {
+  const bool has_failed = record.event == "sync_failed" || record.event == "sync_refused";
+  if (!has_failed && record.event != "sync") return;
+  if (RecordField(record, "reason") != ToString(SyncReason::kState)) return;
+  const std::lock_guard lock(mutex_);
+  if (!has_failed) {
+    failures_.reset();
+    return;
+  }
+  const bool continues = failures_ && now - failures_->last <= kSyncFailureExpiry;
+  failures_ = Failures{continues ? failures_->first : now, now, RecordField(record, "peer"),
+                       RecordField(record, "error")};
+}
+
+void StateSyncWatch::AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) const {
+  const std::lock_guard lock(mutex_);
+  if (!failures_ || now - failures_->last > kSyncFailureExpiry) return;
+  const auto span = std::chrono::floor<std::chrono::seconds>(failures_->last - failures_->first);
+  if (span < kSyncFailureSpan) return;
+  notes->push_back(
+      findings::kStateSyncFailing.Note(span.count(), failures_->peer, failures_->error));
+}
+
+}  // namespace sotto

@@ -1,0 +1,40 @@
+// Notices that this node's state syncs keep failing, which leaves its copy of the other members'
+// state and services out of date. It reads the node's log records about syncs.
+//
+// Ownership: it must outlive the node whose records it receives. Threads: safe. Errors: none.
+#ifndef SOTTO_GOSSIP_SERVER_SERVICES_STATE_SYNC_WATCH_H_
+#define SOTTO_GOSSIP_SERVER_SERVICES_STATE_SYNC_WATCH_H_
+
+#include <chrono>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gossip/agent/health_note.h"
+#include "gossip/base/log.h"
+
+namespace sotto {
+
+class StateSyncWatch {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  // Takes every record, at any level.
+  void OnRecord(const LogRecord& record, Clock::time_point now);
+  // Adds STATE_SYNC_FAILING once the failures span 30 s without a success between them.
+  void AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) const;
+
+ private:
+  struct Failures {
+    Clock::time_point first, last;
+    std::string peer, error;  // of the last one
+  };
+
+  mutable std::mutex mutex_;
+  std::optional<Failures> failures_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_SERVER_SERVICES_STATE_SYNC_WATCH_H_
