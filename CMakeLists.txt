@@ -2,7 +2,7 @@
 # no packages. The tests build only with Bazel.
 cmake_minimum_required(VERSION 3.24)
 
-file(STRINGS gossip/version.h sotto_version REGEX "^#define SOTTO_VERSION \"")
+file(STRINGS gossip/include/sotto/version.h sotto_version REGEX "^#define SOTTO_VERSION \"")
 string(REGEX MATCH "[0-9.]+" sotto_version "${sotto_version}")
 project(sotto VERSION ${sotto_version} LANGUAGES CXX)
 

@@ -12,8 +12,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/bytes.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/text.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -14,7 +14,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "crypto/keyring.h"
+#include "sotto/keyring.h"
 
 #include <algorithm>
 #include <array>
@@ -8,8 +8,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/hkdf.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

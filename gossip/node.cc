@@ -1,4 +1,4 @@
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "crypto/openssl_check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
@@ -25,6 +24,7 @@
 #include "gossip/node/node_parts.h"
 #include "gossip/node/node_watch.h"
 #include "gossip/wire/verified_store.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/node.h"
 #include "gossip/node/contacts.h"
 #include "gossip/wire/statement_codec.h"
+#include "sotto/coded_error.h"
+#include "sotto/node.h"
 
 namespace sotto {
 namespace {

@@ -10,10 +10,10 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/sha256.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/data_load.h"
 #include "store/schema.h"
 

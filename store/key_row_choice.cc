@@ -3,8 +3,8 @@
 #include <cstdint>
 
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"

@@ -16,7 +16,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 #include "store/sql/database.h"
 #include "store/sql/store_url.h"
 #include "store/systems_table.h"

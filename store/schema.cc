@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/open_store.h"
 #include "store/sql/sql_internal.h"
 #include "store/systems_rows.h"

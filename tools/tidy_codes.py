@@ -3,8 +3,8 @@
 
   tools/tidy_codes.py        exit 1 if there are findings
 
-The constants are in gossip/base/error_codes.h, and other sources must not spell out a code. Drop
-reasons and event kinds come from their ToString functions.
+The constants are in gossip/include/sotto/error_codes.h, and other sources must not spell out a
+code. Drop reasons and event kinds come from their ToString functions.
 """
 
 import glob
@@ -13,7 +13,7 @@ import re
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-CONSTANTS = "gossip/base/error_codes.h"
+CONSTANTS = "gossip/include/sotto/error_codes.h"
 FOLDERS = ("gossip", "crypto", "store", "cmd")
 
 # Texts of that shape that are no codes: kinds of status, environment variables, what systemd and

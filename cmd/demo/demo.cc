@@ -15,8 +15,8 @@
 #include "cmd/demo/lab.h"
 #include "cmd/demo/process.h"
 #include "cmd/demo/story.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

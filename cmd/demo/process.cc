@@ -13,9 +13,9 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/subprocess.h"
+#include "sotto/coded_error.h"
 
 extern char** environ;
 

@@ -8,11 +8,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/relay_internal.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 

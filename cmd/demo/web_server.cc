@@ -16,11 +16,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/subprocess.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -9,5 +9,6 @@ def read_version() -> str:
     here = Path(__file__).parent
     path, pattern = here / "PKG-INFO", r"^Version: (\S+)"
     if not path.exists():
-        path, pattern = here / "../../gossip/version.h", r'^#define SOTTO_VERSION "(.+)"'
+        path = here / "../../gossip/include/sotto/version.h"
+        pattern = r'^#define SOTTO_VERSION "(.+)"'
     return str(re.findall(pattern, path.read_text("utf-8"), re.M)[0])

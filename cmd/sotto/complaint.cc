@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "cmd/sotto/context.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
 #include "gossip/server/codes/codes.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -18,12 +18,12 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/run_lock_file.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/advice.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/config/replica_settings.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

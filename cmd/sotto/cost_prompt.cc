@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <ostream>
 
-#include "gossip/base/coded_error.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
+#include "sotto/coded_error.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::cli {
 

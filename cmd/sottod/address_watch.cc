@@ -1,7 +1,7 @@
 #include "cmd/sottod/address_watch.h"
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

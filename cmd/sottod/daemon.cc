@@ -31,9 +31,9 @@
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
-#include "gossip/server/server.h"
 #include "gossip/server/server_core.h"
 #include "gossip/server/server_host.h"
+#include "sotto/server.h"
 #include "store/files/node_state.h"
 
 namespace sotto {

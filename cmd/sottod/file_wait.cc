@@ -11,9 +11,9 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/sottod/process.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/server/program/start_exit.h"
 #include "gossip/server/start_checks.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -8,7 +8,6 @@
 #include "cmd/sottod/dns/zone_source.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
@@ -16,6 +15,7 @@
 #include "gossip/server/http/http_listener.h"
 #include "gossip/server/server_sockets.h"
 #include "gossip/server/services/state_access.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

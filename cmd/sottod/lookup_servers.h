@@ -16,9 +16,9 @@
 #include "absl/status/status.h"
 #include "cmd/sottod/consul/server.h"
 #include "cmd/sottod/dns/server.h"
-#include "gossip/agent/agent.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/log/log.h"
+#include "sotto/agent.h"
 
 namespace sotto {
 

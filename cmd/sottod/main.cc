@@ -18,7 +18,6 @@
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/advice.h"
 #include "gossip/server/config/check_config.h"
 #include "gossip/server/config/config.h"
@@ -28,6 +27,7 @@
 #include "gossip/server/program/journal.h"
 #include "gossip/server/program/start_exit.h"
 #include "gossip/server/start_checks.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -18,9 +18,9 @@
 #include "absl/strings/numbers.h"
 #include "cmd/openssl_config.h"
 #include "cmd/service_manager.h"
-#include "crypto/secret_bytes.h"
 #include "gossip/base/subprocess.h"
 #include "gossip/server/log/outbox.h"
+#include "sotto/secret_bytes.h"
 #include "store/files/secret_source.h"
 #include "store/sql/client_variables.h"
 

@@ -18,8 +18,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/subprocess.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "cmd/sottod/address_watch.h"
-#include "crypto/secret_bytes.h"
-#include "gossip/base/log.h"
 #include "gossip/server/config/config.h"
+#include "sotto/log.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 

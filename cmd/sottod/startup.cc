@@ -2,9 +2,9 @@
 
 #include <string>
 
-#include "gossip/base/coded_error.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/retry.h"
+#include "sotto/coded_error.h"
+#include "sotto/error_codes.h"
 #include "store/cluster_key.h"
 
 namespace sotto {

@@ -10,9 +10,9 @@
 #include "crypt.h"  // libxcrypt's Bazel module serves only the quoted form
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -19,13 +19,13 @@
 #include "cmd/web/web_advice.h"
 #include "cmd/web/web_server.h"
 #include "cmd/web/web_settings.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/program/journal.h"
 #include "gossip/server/program/start_exit.h"
 #include "gossip/server/program/version.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/typed_path.h"
 
 extern char** environ;

@@ -14,8 +14,8 @@
 #include <optional>
 
 #include "gossip/base/descriptor.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/web/logouts.h"
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 

@@ -3,8 +3,8 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/codes/codes.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

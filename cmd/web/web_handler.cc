@@ -21,9 +21,9 @@
 #include "cmd/web/peer_user.h"
 #include "cmd/web/web_handler_internal.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/url_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -11,14 +11,14 @@
 #include "cmd/web/socket_readers.h"
 #include "cmd/web/web_handler_internal.h"
 #include "crypto/secure_random.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/http_bind.h"
 #include "gossip/server/http/http_listener.h"
 #include "gossip/server/http/http_server.h"
 #include "gossip/server/http/web_tls.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -1,4 +1,4 @@
-#include "crypto/frame/drop_reason.h"
+#include "sotto/drop_reason.h"
 
 #include <array>
 

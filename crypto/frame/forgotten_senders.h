@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <deque>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

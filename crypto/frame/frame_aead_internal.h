@@ -10,10 +10,10 @@
 #include "absl/status/status.h"
 #include "crypto/frame/frame_codec.h"
 #include "crypto/frame/frame_header.h"
-#include "crypto/keyring.h"
 #include "crypto/openssl_internal.h"
 #include "gossip/base/fork_watch.h"
-#include "gossip/base/member.h"
+#include "sotto/keyring.h"
+#include "sotto/member.h"
 
 namespace sotto::internal {
 

@@ -7,7 +7,7 @@
 
 #include "crypto/frame/frame_codec_internal.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

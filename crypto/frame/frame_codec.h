@@ -33,11 +33,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/frame/drop_reason.h"
-#include "crypto/keyring.h"
-#include "crypto/secret_bytes.h"
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
+#include "sotto/drop_reason.h"
+#include "sotto/keyring.h"
+#include "sotto/member.h"
+#include "sotto/secret_bytes.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

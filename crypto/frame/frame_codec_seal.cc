@@ -5,8 +5,8 @@
 #include "crypto/frame/frame_codec_internal.h"
 #include "crypto/openssl_internal.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -6,8 +6,8 @@
 #include <span>
 
 #include "crypto/frame/frame_codec.h"
-#include "crypto/keyring.h"
-#include "gossip/base/member.h"
+#include "sotto/keyring.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

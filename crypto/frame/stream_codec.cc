@@ -7,8 +7,8 @@
 #include "crypto/frame/frame_aead_internal.h"
 #include "crypto/frame/frame_codec.h"
 #include "crypto/frame/frame_header.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/base64.h"
 #include "crypto/kek/kek_box.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -19,7 +19,7 @@
 
 #include "absl/status/statusor.h"
 #include "crypto/kek/kek.h"
-#include "crypto/keyring.h"
+#include "sotto/keyring.h"
 
 namespace sotto {
 

@@ -8,12 +8,12 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/base64.h"
 #include "crypto/hkdf.h"
-#include "crypto/keyring.h"
 #include "crypto/openssl_internal.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
+#include "sotto/keyring.h"
 
 namespace sotto {
 namespace {

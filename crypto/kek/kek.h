@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 

@@ -9,8 +9,8 @@
 #include "crypto/openssl_internal.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/bytes.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "crypto/pki/cluster_record.h"
+#include "sotto/cluster_record.h"
 
 namespace sotto {
 

@@ -12,9 +12,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/wiped_text.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

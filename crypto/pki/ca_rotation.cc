@@ -13,9 +13,9 @@
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/certificate_request_internal.h"
 #include "crypto/pki/succession.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

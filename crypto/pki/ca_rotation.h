@@ -18,7 +18,7 @@
 
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

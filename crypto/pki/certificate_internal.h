@@ -13,11 +13,11 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/openssl_internal.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/kept_evictions.h"
 #include "crypto/pki/member_pattern.h"
 #include "crypto/pki/revocation_internal.h"
-#include "crypto/secret_bytes.h"
+#include "sotto/certificate.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 

@@ -10,7 +10,7 @@
 #include <span>
 
 #include "crypto/openssl_internal.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto::internal {
 

@@ -1,4 +1,4 @@
-#include "crypto/pki/cluster_record.h"
+#include "sotto/cluster_record.h"
 
 #include <algorithm>
 #include <optional>
@@ -9,10 +9,10 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/sha256.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -1,4 +1,4 @@
-#include "crypto/pki/eviction.h"
+#include "sotto/eviction.h"
 
 #include <algorithm>
 #include <array>
@@ -10,11 +10,11 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/sha256.h"
-#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/certificate.h"
+#include "sotto/member.h"
 
 namespace sotto {
 namespace {

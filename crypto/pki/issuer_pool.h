@@ -14,8 +14,8 @@
 #include <mutex>
 #include <vector>
 
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_internal.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

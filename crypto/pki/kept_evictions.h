@@ -20,7 +20,7 @@
 #include <string>
 #include <string_view>
 
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

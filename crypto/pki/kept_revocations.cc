@@ -12,9 +12,9 @@
 #include "crypto/pki/issuer_pool.h"
 #include "crypto/pki/revocation_internal.h"
 #include "crypto/pki/validity.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

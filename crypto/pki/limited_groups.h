@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/pki/certificate.h"
-#include "crypto/pki/cluster_record.h"
-#include "gossip/base/group_rule.h"
+#include "sotto/certificate.h"
+#include "sotto/cluster_record.h"
+#include "sotto/group_rule.h"
 
 namespace sotto {
 

@@ -8,9 +8,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
-#include "gossip/base/member.h"
+#include "sotto/coded_error.h"
+#include "sotto/member.h"
 
 namespace sotto {
 namespace {

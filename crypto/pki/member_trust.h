@@ -12,7 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

@@ -11,9 +11,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/openssl_exit.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/file_text.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::internal {
 namespace {

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "crypto/openssl_internal.h"
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto::internal {
 

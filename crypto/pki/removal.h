@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/pki/cluster_record.h"
+#include "sotto/cluster_record.h"
 
 namespace sotto {
 

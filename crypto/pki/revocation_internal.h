@@ -17,7 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/openssl_internal.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto::internal {
 

@@ -11,10 +11,10 @@
 #include "absl/time/civil_time.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate_internal.h"
-#include "crypto/pki/eviction.h"
 #include "crypto/pki/vouching.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
+#include "sotto/error_codes.h"
+#include "sotto/eviction.h"
 
 namespace sotto {
 namespace {

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/agent/agent.h"
+#include "sotto/agent.h"
 
 #include <algorithm>
 #include <mutex>
@@ -12,9 +12,9 @@
 #include "gossip/agent/enroll/enrollment.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/hosts/member_list.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

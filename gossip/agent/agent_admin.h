@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "crypto/kek/kek.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/agent_status.h"
 #include "gossip/agent/certs/tls_files.h"
 #include "gossip/agent/cluster_admin.h"
+#include "sotto/agent_config.h"
 
 namespace sotto {
 

@@ -1,14 +1,14 @@
 // The Cluster interface of an agent.
 //
 // Ownership: the result refers to the node and the leases, but its destructor uses neither.
-// Threads and errors: see gossip/cluster.h.
+// Threads and errors: see sotto/cluster.h.
 #ifndef SOTTO_GOSSIP_AGENT_AGENT_CLUSTER_H_
 #define SOTTO_GOSSIP_AGENT_AGENT_CLUSTER_H_
 
 #include <memory>
 #include <string>
 
-#include "gossip/cluster.h"
+#include "sotto/cluster.h"
 
 namespace sotto {
 

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/certs/ephemeral_members.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/protocol/said.h"
+#include "sotto/certificate.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

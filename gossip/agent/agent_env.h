@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/log.h"
-#include "gossip/node.h"
 #include "gossip/node/spread_record.h"
+#include "sotto/log.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -17,7 +17,6 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/agent_admin.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/agent_queries.h"
 #include "gossip/agent/callback_thread.h"
@@ -49,7 +48,8 @@
 #include "gossip/agent/reconciler.h"
 #include "gossip/agent/state_loss.h"
 #include "gossip/base/fork_watch.h"
-#include "gossip/node.h"
+#include "sotto/agent_config.h"
+#include "sotto/node.h"
 #include "store/files/kek_source.h"
 #include "store/files/node_state.h"
 

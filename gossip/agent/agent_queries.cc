@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

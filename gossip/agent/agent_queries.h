@@ -12,7 +12,7 @@
 #include <string>
 
 #include "gossip/base/mutex.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

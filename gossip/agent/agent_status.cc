@@ -4,7 +4,7 @@
 
 #include "gossip/agent/diagnostics/member_health.h"
 #include "gossip/agent/findings/network.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 

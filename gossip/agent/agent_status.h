@@ -12,14 +12,14 @@
 #include <string>
 #include <vector>
 
-#include "crypto/keyring.h"
 #include "gossip/agent/certs/certificate_summary.h"
 #include "gossip/agent/diagnostics/failing_services.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/agent/lease/lock_statistics.h"
 #include "gossip/agent/settings.h"
-#include "gossip/node.h"
+#include "sotto/health_note.h"
+#include "sotto/keyring.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -7,8 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/completion.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

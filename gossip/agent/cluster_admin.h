@@ -15,10 +15,10 @@
 #include "gossip/agent/cost/request_cost.h"
 #include "gossip/agent/diagnostics/reach_findings.h"
 #include "gossip/agent/enroll/invitations.h"
-#include "gossip/agent/eviction/evict_order.h"
 #include "gossip/agent/groups/rule_change.h"
 #include "gossip/agent/keys/key_admin.h"
-#include "gossip/node.h"
+#include "sotto/evict_order.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

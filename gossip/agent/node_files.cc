@@ -1,5 +1,3 @@
-#include "gossip/agent/node_files.h"
-
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -7,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/openssl_check.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/certs/certificate_keeper.h"
 #include "gossip/agent/certs/evicted_file.h"
 #include "gossip/agent/certs/renewed_pair.h"
@@ -16,8 +13,10 @@
 #include "gossip/agent/keys/standalone_keys.h"
 #include "gossip/agent/settings.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
+#include "sotto/store.h"
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_source.h"

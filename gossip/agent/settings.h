@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/agent/agent_config.h"
+#include "sotto/agent_config.h"
 #include "store/cluster_key.h"
 #include "store/files/kek_source.h"
 #include "store/open_store.h"

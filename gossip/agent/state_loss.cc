@@ -2,8 +2,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/findings/host.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/first_start.h"

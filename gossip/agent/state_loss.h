@@ -13,9 +13,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/reconciler.h"
-#include "gossip/base/log.h"
+#include "sotto/health_note.h"
+#include "sotto/log.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
 

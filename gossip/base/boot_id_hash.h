@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

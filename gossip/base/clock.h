@@ -5,7 +5,7 @@
 #include <chrono>
 #include <cstdint>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"

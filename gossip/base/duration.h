@@ -12,7 +12,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 #include <arpa/inet.h>
 
@@ -7,8 +7,8 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

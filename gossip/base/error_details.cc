@@ -1,7 +1,7 @@
 #include "gossip/base/error_details.h"
 
 #include "absl/strings/cord.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -13,8 +13,8 @@
 #include <new>
 #include <optional>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

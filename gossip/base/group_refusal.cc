@@ -3,8 +3,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "gossip/base/group_rule.h"
+#include "sotto/group_rule.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/base/group_rule.h"
+#include "sotto/group_rule.h"
 
 #include <algorithm>
 #include <array>

@@ -15,10 +15,10 @@
 #include <thread>
 #include <utility>
 
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/thread_name.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 

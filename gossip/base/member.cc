@@ -1,4 +1,4 @@
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 namespace {

@@ -4,7 +4,7 @@
 #include <cerrno>
 
 #include "absl/strings/cord.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

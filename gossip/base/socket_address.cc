@@ -9,7 +9,7 @@
 #include <cstring>
 
 #include "absl/strings/str_join.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

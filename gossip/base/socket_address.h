@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "gossip/base/descriptor.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

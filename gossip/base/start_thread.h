@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 

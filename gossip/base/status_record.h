@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/log.h"
+#include "sotto/coded_error.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

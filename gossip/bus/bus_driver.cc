@@ -6,9 +6,9 @@
 #include <utility>
 #include <variant>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/wire/wire.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -24,11 +24,11 @@
 #include "gossip/bus/client_topics.h"
 #include "gossip/bus/local_topics.h"
 #include "gossip/bus/topic_subscriber.h"
-#include "gossip/bus/topics.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/protocol/bus/machine.h"
 #include "gossip/protocol/bus/waits.h"
 #include "gossip/protocol/protocol.h"
+#include "sotto/topics.h"
 
 namespace sotto {
 

@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/bus/bus_driver.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/bus/bus_driver.h"
 #include "gossip/state/error_text_internal.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -3,11 +3,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/bus/bus_driver.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/wire/wire.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/bus/bus_driver.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -1,6 +1,6 @@
 #include "gossip/bus/client_topics.h"
 
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "gossip/bus/topics.h"
+#include "sotto/topics.h"
 
 namespace sotto {
 

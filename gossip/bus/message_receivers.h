@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "gossip/base/fork_watch.h"
-#include "gossip/cluster.h"
+#include "sotto/cluster.h"
 
 namespace sotto {
 

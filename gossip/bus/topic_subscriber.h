@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/bus/topics.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/protocol/bus/subscriber_queue.h"
+#include "sotto/topics.h"
 
 namespace sotto {
 

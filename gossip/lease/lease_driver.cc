@@ -6,16 +6,16 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_text.h"
 #include "gossip/lease/voter_engine.h"
-#include "gossip/node.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/node/member_limits.h"
 #include "gossip/wire/lease_codec.h"
+#include "sotto/coded_error.h"
+#include "sotto/node.h"
 
 namespace sotto {
 namespace {

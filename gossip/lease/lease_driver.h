@@ -20,11 +20,11 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/fork_watch.h"
-#include "gossip/base/group_rule.h"
-#include "gossip/base/time.h"
 #include "gossip/lease/lease_engine.h"
-#include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
+#include "sotto/group_rule.h"
+#include "sotto/leases.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/group_rule.h"
-#include "gossip/base/time.h"
-#include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
+#include "sotto/group_rule.h"
+#include "sotto/leases.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

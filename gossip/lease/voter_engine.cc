@@ -4,10 +4,10 @@
 #include <set>
 #include <utility>
 
-#include "gossip/node.h"
 #include "gossip/node/member_limits.h"
 #include "gossip/protocol/lease/machine.h"
 #include "gossip/wire/lease_codec.h"
+#include "sotto/node.h"
 
 namespace sotto {
 namespace {

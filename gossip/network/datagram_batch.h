@@ -13,7 +13,7 @@
 #include <span>
 
 #include "crypto/frame/frame_codec.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

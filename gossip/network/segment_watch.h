@@ -14,7 +14,7 @@
 #include <memory>
 #include <optional>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -17,8 +17,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/wire/wire.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -18,7 +18,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

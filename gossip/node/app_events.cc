@@ -5,13 +5,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/statement_signer.h"
 #include "gossip/protocol/permissions.h"
-#include "gossip/protocol/said.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

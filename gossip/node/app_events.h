@@ -11,9 +11,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/node.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/protocol_values.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

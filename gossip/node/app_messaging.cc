@@ -7,13 +7,13 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/stream/bus_streams.h"
 #include "gossip/node/stream/dialer.h"
-#include "gossip/protocol/said.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

@@ -15,8 +15,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/node.h"
 #include "gossip/protocol/action.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/reply_wait.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

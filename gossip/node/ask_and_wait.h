@@ -11,7 +11,7 @@
 #include <stop_token>
 
 #include "absl/status/status.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -4,9 +4,9 @@
 #include <boost/asio/post.hpp>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/node/node_context.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

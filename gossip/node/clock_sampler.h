@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/messages.h"
+#include "sotto/event.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

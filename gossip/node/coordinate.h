@@ -18,7 +18,7 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

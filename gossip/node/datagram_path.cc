@@ -9,7 +9,6 @@
 #include "crypto/pki/vouching.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/node/key_exchange.h"
 #include "gossip/node/node_cipher.h"
@@ -19,6 +18,7 @@
 #include "gossip/node/stream/dialer.h"
 #include "gossip/wire/statement_codec.h"
 #include "gossip/wire/wire.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

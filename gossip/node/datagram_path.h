@@ -17,16 +17,16 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/frame/drop_reason.h"
 #include "crypto/frame/frame_codec.h"
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/node/certificate_fetcher.h"
 #include "gossip/node/clock_sampler.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/send_throttle.h"
 #include "gossip/protocol/action.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/drop_reason.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

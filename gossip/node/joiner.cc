@@ -6,11 +6,11 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/view_publisher.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 

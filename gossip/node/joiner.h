@@ -19,11 +19,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/node.h"
 #include "gossip/node/one_off_joins.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/protocol_values.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/node.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

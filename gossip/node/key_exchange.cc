@@ -8,8 +8,8 @@
 #include "gossip/node/node_cipher.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/view_publisher.h"
-#include "gossip/protocol/said.h"
 #include "gossip/wire/wire.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

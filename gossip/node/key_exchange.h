@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "crypto/keyring.h"
-#include "crypto/pki/certificate.h"
-#include "gossip/base/time.h"
-#include "gossip/key_courier.h"
+#include "sotto/certificate.h"
+#include "sotto/key_courier.h"
+#include "sotto/keyring.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "absl/strings/cord.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

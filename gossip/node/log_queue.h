@@ -15,8 +15,8 @@
 #include <memory>
 #include <mutex>
 
-#include "gossip/base/log.h"
 #include "gossip/node/node_callbacks.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

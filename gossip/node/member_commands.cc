@@ -5,11 +5,11 @@
 #include <memory>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/view_publisher.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

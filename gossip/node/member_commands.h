@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/base/member.h"
 #include "gossip/protocol/action.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

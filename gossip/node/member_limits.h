@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <string>
 
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/node/node_context.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -14,11 +14,11 @@
 
 #include "absl/status/statusor.h"
 #include "crypto/frame/frame_codec.h"
-#include "crypto/keyring.h"
 #include "gossip/base/boot_id_hash.h"
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/node/decryption_history.h"
+#include "sotto/keyring.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -19,19 +19,19 @@
 #include <utility>
 #include <vector>
 
-#include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/group_refusal.h"
-#include "gossip/base/time.h"
-#include "gossip/node.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_reporter.h"
 #include "gossip/node/reached_addresses.h"
-#include "gossip/protocol/options.h"
 #include "gossip/protocol/protocol.h"
 #include "gossip/protocol/protocol_values.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/wire/statement_cache.h"
+#include "sotto/certificate.h"
+#include "sotto/node.h"
+#include "sotto/options.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace boost::asio {
 class any_io_executor;

@@ -13,11 +13,11 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/time.h"
-#include "gossip/node.h"
 #include "gossip/node/clock_watch.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_parts.h"
+#include "sotto/node.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -8,11 +8,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/secure_random.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_turn.h"
 #include "gossip/node/tls_material.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

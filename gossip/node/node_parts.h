@@ -13,7 +13,6 @@
 #include "absl/status/statusor.h"
 #include "gossip/network/segment_watch.h"
 #include "gossip/network/udp_transport.h"
-#include "gossip/node.h"
 #include "gossip/node/app_events.h"
 #include "gossip/node/app_messaging.h"
 #include "gossip/node/boot_number_writer.h"
@@ -37,6 +36,7 @@
 #include "gossip/node/stream/sync_driver.h"
 #include "gossip/node/trust_manager.h"
 #include "gossip/node/view_publisher.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

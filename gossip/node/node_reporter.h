@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "crypto/keyring.h"
-#include "gossip/base/log.h"
-#include "gossip/node.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
+#include "sotto/keyring.h"
+#include "sotto/log.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

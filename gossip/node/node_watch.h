@@ -17,8 +17,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/node.h"
 #include "gossip/node/node_callbacks.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

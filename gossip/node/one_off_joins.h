@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "gossip/base/rate_limit.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -1,11 +1,11 @@
 #include "gossip/node/query_responder.h"
 
-#include "gossip/base/coded_error.h"
 #include "gossip/node/app_events.h"
 #include "gossip/node/key_exchange.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/trust_manager.h"
 #include "gossip/node/view_publisher.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

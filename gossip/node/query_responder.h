@@ -10,9 +10,9 @@
 #include <string>
 #include <utility>
 
-#include "gossip/node.h"
 #include "gossip/protocol/action.h"
-#include "gossip/protocol/said.h"
+#include "sotto/node.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

@@ -4,7 +4,7 @@
 
 #include "absl/status/statusor.h"
 #include "crypto/secure_random.h"
-#include "gossip/state/service.h"
+#include "sotto/service.h"
 
 namespace sotto {
 namespace {

@@ -18,10 +18,10 @@
 #include <string>
 #include <utility>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/state/document.h"
+#include "sotto/document.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
+#include "sotto/coded_error.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -7,8 +7,8 @@
 
 #include <optional>
 
-#include "gossip/node.h"
 #include "gossip/node/node_watch.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -4,10 +4,10 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/node/node_context.h"
 #include "gossip/wire/wire.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

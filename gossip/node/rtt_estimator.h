@@ -11,10 +11,10 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/time.h"
 #include "gossip/node/coordinate.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/messages.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

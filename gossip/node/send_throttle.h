@@ -12,7 +12,7 @@
 #include <string>
 
 #include "gossip/base/rate_limit.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

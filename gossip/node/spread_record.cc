@@ -9,9 +9,9 @@
 #include "crypto/sha256.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/events/answer_pace.h"
-#include "gossip/protocol/said.h"
+#include "sotto/event.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

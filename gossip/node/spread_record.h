@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/node.h"
 #include "gossip/node/ask_and_wait.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

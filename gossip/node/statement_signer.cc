@@ -3,12 +3,12 @@
 #include <utility>
 
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_cipher.h"
 #include "gossip/node/node_context.h"
-#include "gossip/version.h"
 #include "gossip/wire/statement_codec.h"
+#include "sotto/coded_error.h"
+#include "sotto/version.h"
 
 namespace sotto {
 

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
-#include "gossip/base/member.h"
 #include "gossip/protocol/action.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/certificate.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

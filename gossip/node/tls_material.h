@@ -6,9 +6,9 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
-#include "gossip/node.h"
+#include "sotto/coded_error.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -12,7 +12,6 @@
 #include "crypto/pki/validity.h"
 #include "crypto/pki/vouching.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/node/app_events.h"
@@ -23,8 +22,9 @@
 #include "gossip/node/statement_signer.h"
 #include "gossip/node/tls_material.h"
 #include "gossip/node/view_publisher.h"
-#include "gossip/protocol/said.h"
 #include "gossip/wire/verified_store.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

@@ -18,11 +18,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/tls_context.h"
-#include "gossip/certificate_courier.h"
-#include "gossip/node.h"
 #include "gossip/node/record_writer.h"
+#include "sotto/certificate.h"
+#include "sotto/certificate_courier.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -13,10 +13,10 @@
 #include <mutex>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/node.h"
 #include "gossip/node/node_watch.h"
 #include "gossip/node/roster_minority.h"
+#include "sotto/node.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

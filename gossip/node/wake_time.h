@@ -3,8 +3,8 @@
 #ifndef SOTTO_GOSSIP_NODE_WAKE_TIME_H_
 #define SOTTO_GOSSIP_NODE_WAKE_TIME_H_
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -10,11 +10,11 @@
 #include <variant>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/state/document.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/document.h"
+#include "sotto/event.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

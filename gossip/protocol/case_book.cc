@@ -1,4 +1,4 @@
-#include "gossip/protocol/case_book.h"
+#include "sotto/case_book.h"
 
 #include <algorithm>
 #include <utility>

@@ -2,7 +2,7 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_CLOCK_DRIFT_H_
 #define SOTTO_GOSSIP_PROTOCOL_CLOCK_DRIFT_H_
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -13,13 +13,13 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/action.h"
-#include "gossip/protocol/options.h"
 #include "gossip/protocol/protocol_values.h"
 #include "gossip/protocol/rng.h"
-#include "gossip/protocol/standing.h"
 #include "gossip/protocol/timers.h"
+#include "sotto/options.h"
+#include "sotto/standing.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
 
 namespace sotto {
 

@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

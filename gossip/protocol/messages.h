@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "gossip/protocol/statement.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
 
 #include "gossip/protocol/probe_times.h"
 

@@ -2,7 +2,7 @@
 
 #include <variant>
 
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

@@ -8,9 +8,9 @@
 #include <optional>
 #include <string_view>
 
-#include "gossip/base/group_rule.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/group_rule.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

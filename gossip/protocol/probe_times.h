@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <optional>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

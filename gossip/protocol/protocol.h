@@ -33,19 +33,19 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/action.h"
-#include "gossip/protocol/case_book.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/options.h"
 #include "gossip/protocol/protocol_values.h"
-#include "gossip/protocol/set_hash.h"
-#include "gossip/protocol/standing.h"
 #include "gossip/protocol/state/state_values.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/protocol/statement_ids.h"
+#include "sotto/case_book.h"
+#include "sotto/event.h"
+#include "sotto/member.h"
+#include "sotto/options.h"
+#include "sotto/set_hash.h"
+#include "sotto/standing.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
-#include "gossip/protocol/said.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/member.h"
+#include "sotto/said.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

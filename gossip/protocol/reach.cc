@@ -1,7 +1,7 @@
 #include "gossip/protocol/reach.h"
 
 #include "gossip/base/check.h"
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -13,7 +13,7 @@
 #include <span>
 #include <utility>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "gossip/protocol/set_hash.h"
+#include "sotto/set_hash.h"
 
 #include "gossip/protocol/siphash.h"
 

@@ -9,7 +9,7 @@
 #include <span>
 #include <vector>
 
-#include "gossip/protocol/statement.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

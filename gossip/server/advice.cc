@@ -7,10 +7,10 @@
 #include "absl/strings/str_replace.h"
 #include "gossip/agent/findings/setup_advice.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/service_user.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

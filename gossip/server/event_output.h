@@ -4,12 +4,12 @@
 #ifndef SOTTO_GOSSIP_SERVER_EVENT_OUTPUT_H_
 #define SOTTO_GOSSIP_SERVER_EVENT_OUTPUT_H_
 
-#include "gossip/agent/agent.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/event_ring.h"
 #include "gossip/server/handlers/api_responders.h"
 #include "gossip/server/handlers/handler_runner.h"
 #include "gossip/server/log/log.h"
+#include "sotto/agent.h"
 
 namespace sotto {
 

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

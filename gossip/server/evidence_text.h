@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/protocol/case_book.h"
+#include "sotto/case_book.h"
 
 namespace sotto {
 

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/stored_tags.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 

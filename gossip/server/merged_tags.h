@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

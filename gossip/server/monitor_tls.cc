@@ -1,9 +1,9 @@
 #include "gossip/server/monitor_tls.h"
 
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/https_expiry.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_info.h"
 
 namespace sotto {

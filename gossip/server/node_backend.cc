@@ -13,7 +13,6 @@
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/findings/services.h"
 #include "gossip/agent/findings/setup_advice.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "gossip/protocol/events/send_budget.h"
@@ -23,6 +22,7 @@
 #include "gossip/server/program/version.h"
 #include "gossip/server/services/service_registry.h"
 #include "gossip/wire/statement_codec.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -13,7 +13,6 @@
 #include <string>
 #include <vector>
 
-#include "gossip/agent/agent.h"
 #include "gossip/agent/agent_admin.h"
 #include "gossip/server/admin/admin_backend.h"
 #include "gossip/server/apps/state_guard.h"
@@ -27,6 +26,7 @@
 #include "gossip/server/server_sockets.h"
 #include "gossip/server/services/state_sync_watch.h"
 #include "gossip/server/stored_tags.h"
+#include "sotto/agent.h"
 
 namespace sotto {
 

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "gossip/agent/settings.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/own_address.h"
 #include "gossip/server/config/services/service_findings.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

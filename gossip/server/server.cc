@@ -1,11 +1,10 @@
-#include "gossip/server/server.h"
+#include "sotto/server.h"
 
 #include <thread>
 #include <utility>
 
 #include "crypto/openssl_check.h"
 #include "gossip/agent/hosts/first_contacts.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
@@ -15,6 +14,7 @@
 #include "gossip/server/server_host.h"
 #include "gossip/server/start_checks.h"
 #include "gossip/server/stop_wait.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

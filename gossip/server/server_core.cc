@@ -9,7 +9,6 @@
 #include "gossip/agent/diagnostics/finding_list.h"
 #include "gossip/agent/events/event_feed.h"
 #include "gossip/agent/findings/services.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
@@ -21,6 +20,7 @@
 #include "gossip/server/services/check_address.h"
 #include "gossip/server/services/service_events.h"
 #include "gossip/server/start_checks.h"
+#include "sotto/coded_error.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
 

@@ -20,11 +20,11 @@
 #include "gossip/base/fork_watch.h"
 #include "gossip/server/event_output.h"
 #include "gossip/server/node_backend.h"
-#include "gossip/server/server.h"
 #include "gossip/server/server_host.h"
 #include "gossip/server/server_sockets.h"
 #include "gossip/server/services/service_registry.h"
 #include "gossip/server/stop_wait.h"
+#include "sotto/server.h"
 
 namespace sotto {
 

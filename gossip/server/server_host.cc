@@ -8,7 +8,6 @@
 
 #include "gossip/agent/certs/tls_files.h"
 #include "gossip/agent/findings/daemon.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/advice.h"
@@ -16,6 +15,7 @@
 #include "gossip/server/config/replica_settings.h"
 #include "gossip/server/log/stderr_sink.h"
 #include "gossip/server/start_checks.h"
+#include "sotto/coded_error.h"
 #include "store/files/typed_path.h"
 
 namespace sotto {

@@ -14,11 +14,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/agent/agent.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/log/log.h"
-#include "gossip/server/server.h"
+#include "sotto/agent.h"
+#include "sotto/health_note.h"
+#include "sotto/server.h"
 
 namespace sotto {
 

@@ -6,13 +6,13 @@
 
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/admin/client_limits.h"
 #include "gossip/server/config/http_bind.h"
 #include "gossip/server/http/host_names.h"
 #include "gossip/server/http/http_listener.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

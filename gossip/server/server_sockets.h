@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/server/admin/admin_server.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/log/log.h"
 #include "gossip/server/monitor_tls.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -7,7 +7,6 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/findings/network.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
@@ -15,6 +14,7 @@
 #include "gossip/server/config/check_places.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/program/start_exit.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

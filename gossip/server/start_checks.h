@@ -10,10 +10,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/agent/health_note.h"
-#include "gossip/node.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/log/log.h"
+#include "sotto/health_note.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "gossip/agent/findings/daemon.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/stored_tags.pb.h"
 #include "gossip/wire/statement_codec.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

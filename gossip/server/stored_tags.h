@@ -14,8 +14,8 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/state_loss.h"
-#include "gossip/base/member.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

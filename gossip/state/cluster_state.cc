@@ -1,4 +1,4 @@
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
 
 #include <algorithm>
 #include <iterator>
@@ -7,15 +7,15 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/state/last_run_key.h"
 #include "gossip/state/lookup_rule.h"
 #include "gossip/state/placement.h"
 #include "gossip/state/service_index.h"
-#include "gossip/state/state_update.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/state_update.h"
 
 namespace sotto {
 namespace {

@@ -8,7 +8,7 @@
 
 #include <cstddef>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

@@ -10,7 +10,7 @@
 #include <span>
 #include <string_view>
 
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/state/service.h"
+#include "sotto/service.h"
 
 #include <algorithm>
 #include <charconv>
@@ -10,12 +10,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
 #include "gossip/state/error_text_internal.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
 
 namespace sotto {
 

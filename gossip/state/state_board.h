@@ -10,8 +10,8 @@
 #include <mutex>
 #include <optional>
 
-#include "gossip/protocol/state/document.h"
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
+#include "sotto/document.h"
 
 namespace sotto {
 

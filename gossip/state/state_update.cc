@@ -1,14 +1,14 @@
-#include "gossip/state/state_update.h"
+#include "sotto/state_update.h"
 
 #include <algorithm>
 #include <cstddef>
 #include <set>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/state/error_text_internal.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -1,11 +1,11 @@
-#include "gossip/state/state_watch.h"
+#include "sotto/state_watch.h"
 
 #include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "gossip/state/service_index.h"
-#include "gossip/state/state_update.h"
+#include "sotto/state_update.h"
 
 namespace sotto {
 namespace {

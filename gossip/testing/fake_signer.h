@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/member.h"
 #include "gossip/protocol/protocol.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
 
 namespace sotto::testing {
 

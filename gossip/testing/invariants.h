@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "gossip/protocol/action.h"
-#include "gossip/protocol/event.h"
-#include "gossip/protocol/options.h"
 #include "gossip/protocol/protocol.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/event.h"
+#include "sotto/options.h"
+#include "sotto/statement.h"
 
 namespace sotto::sim {
 

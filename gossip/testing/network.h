@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/rng.h"
+#include "sotto/time.h"
 
 namespace sotto::sim {
 

@@ -1,4 +1,4 @@
-#include "gossip/testing/sim_cluster.h"
+#include "sotto/sim_cluster.h"
 
 #include <algorithm>
 #include <cstdio>

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "gossip/bus/bus_driver.h"
-#include "gossip/node.h"
 #include "gossip/testing/world.h"
+#include "sotto/node.h"
 
 namespace sotto::testing {
 

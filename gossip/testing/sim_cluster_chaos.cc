@@ -1,5 +1,3 @@
-#include "gossip/testing/sim_cluster_chaos.h"
-
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -15,6 +13,7 @@
 #include "gossip/testing/sim_cluster_log.h"
 #include "gossip/testing/sim_cluster_trial.h"
 #include "gossip/testing/world.h"
+#include "sotto/testing.h"
 
 namespace sotto::testing::chaos_internal {
 namespace {

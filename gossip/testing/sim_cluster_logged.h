@@ -8,9 +8,9 @@
 #include <memory>
 #include <string>
 
-#include "gossip/bus/topics.h"
-#include "gossip/lease/leases.h"
 #include "gossip/testing/sim_cluster_log.h"
+#include "sotto/leases.h"
+#include "sotto/topics.h"
 
 namespace sotto::testing {
 

@@ -2,7 +2,7 @@
 // argument checks, so both give the same callbacks and errors.
 //
 // Ownership: the world, the log and the host's functions must stay valid until Stop().
-// Threads: none. Errors: see gossip/cluster.h. After Stop(), calls fail with CANCELLED.
+// Threads: none. Errors: see sotto/cluster.h. After Stop(), calls fail with CANCELLED.
 #ifndef SOTTO_GOSSIP_TESTING_SIM_CLUSTER_MEMBER_H_
 #define SOTTO_GOSSIP_TESTING_SIM_CLUSTER_MEMBER_H_
 
@@ -15,13 +15,13 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/cluster.h"
 #include "gossip/node/app_events.h"
 #include "gossip/node/node_watch.h"
 #include "gossip/node/state/state_publisher.h"
 #include "gossip/testing/sim_cluster_bus.h"
 #include "gossip/testing/sim_cluster_log.h"
 #include "gossip/testing/world.h"
+#include "sotto/cluster.h"
 
 namespace sotto::testing {
 

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/testing/world.h"
+#include "sotto/time.h"
 
 namespace sotto::testing {
 

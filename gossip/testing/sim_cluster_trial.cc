@@ -12,7 +12,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
-#include "gossip/testing/sim_cluster_chaos.h"
+#include "sotto/testing.h"
 
 namespace sotto::testing {
 namespace {

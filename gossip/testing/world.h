@@ -21,11 +21,11 @@
 #include <unordered_map>
 #include <vector>
 
-#include "gossip/protocol/options.h"
 #include "gossip/protocol/protocol.h"
 #include "gossip/protocol/rng.h"
 #include "gossip/testing/invariants.h"
 #include "gossip/testing/network.h"
+#include "sotto/options.h"
 
 namespace sotto::sim {
 

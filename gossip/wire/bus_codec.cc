@@ -9,11 +9,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/bus/pattern.h"
-#include "gossip/protocol/bus/topic.h"
 #include "gossip/wire/wire.pb.h"
+#include "sotto/coded_error.h"
+#include "sotto/topic.h"
 
 namespace sotto::bus {
 namespace {

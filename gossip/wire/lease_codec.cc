@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "gossip/base/member.h"
 #include "gossip/protocol/messages.h"
 #include "gossip/wire/wire.pb.h"
+#include "sotto/member.h"
 
 namespace sotto::lease {
 namespace {

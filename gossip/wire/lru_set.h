@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "gossip/base/check.h"
-#include "gossip/base/member.h"
 #include "gossip/protocol/membership/row_index.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

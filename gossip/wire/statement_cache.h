@@ -23,11 +23,11 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/frame/frame_codec.h"
-#include "crypto/pki/certificate.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/wire/lru_set.h"
 #include "gossip/wire/statement_codec.h"
 #include "gossip/wire/verified_store.h"
+#include "sotto/certificate.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

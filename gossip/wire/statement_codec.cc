@@ -9,13 +9,13 @@
 #include "crypto/sha256.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
 #include "gossip/wire/wire.h"
 #include "gossip/wire/wire.pb.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

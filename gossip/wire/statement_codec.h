@@ -15,8 +15,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/frame/frame_codec.h"
-#include "crypto/pki/certificate.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/certificate.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

@@ -21,10 +21,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
-#include "gossip/base/member.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/wire/lru_set.h"
+#include "sotto/certificate.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

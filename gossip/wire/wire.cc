@@ -10,9 +10,9 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/wire/wire.pb.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

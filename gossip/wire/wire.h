@@ -25,13 +25,13 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/frame/frame_codec.h"
-#include "crypto/keyring.h"
-#include "gossip/base/member.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/events/event_store.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/set_hash.h"
 #include "gossip/protocol/state/state_values.h"
+#include "sotto/keyring.h"
+#include "sotto/member.h"
+#include "sotto/set_hash.h"
 
 namespace sotto {
 

@@ -2,8 +2,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/crc32.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -16,8 +16,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_info.h"
 
 namespace sotto {

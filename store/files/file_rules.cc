@@ -13,9 +13,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/wipe.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_judge.h"
 #include "store/files/first_start.h"
 #include "store/files/pending_writes.h"

@@ -22,7 +22,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 

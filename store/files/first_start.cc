@@ -7,9 +7,9 @@
 #include <cerrno>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/retry.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_judge.h"
 
 namespace sotto {

@@ -16,10 +16,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "crypto/secret_bytes.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
+#include "sotto/coded_error.h"
+#include "sotto/secret_bytes.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"

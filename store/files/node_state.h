@@ -20,8 +20,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/keyring.h"
 #include "gossip/base/descriptor.h"
+#include "sotto/keyring.h"
 
 namespace sotto {
 

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

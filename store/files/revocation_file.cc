@@ -1,8 +1,8 @@
 #include "store/files/revocation_file.h"
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/secret_text.h"
 #include "store/files/typed_path.h"
 

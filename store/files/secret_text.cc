@@ -9,11 +9,11 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/wiped_text.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/file_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

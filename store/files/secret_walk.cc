@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_judge.h"
 
 namespace sotto {

@@ -11,10 +11,10 @@
 
 #include "absl/strings/escaping.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_info.h"
 #include "store/files/file_judge.h"

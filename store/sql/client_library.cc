@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/openssl_check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "sotto/coded_error.h"
 #include "store/sql/mysql_sql.h"
 #include "store/sql/postgres_sql.h"
 

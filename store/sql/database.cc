@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/sql/server_list.h"
 #include "store/sql/sql_internal.h"
 

@@ -10,7 +10,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 #include "store/sql/sql.h"
 #include "store/sql/store_url.h"
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/host_lookup.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/sql/database.h"
 #include "store/sql/round_trip.h"
 #include "store/sql/sql_internal.h"

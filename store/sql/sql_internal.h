@@ -12,10 +12,10 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "crypto/secret_bytes.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
+#include "sotto/coded_error.h"
+#include "sotto/secret_bytes.h"
 #include "store/sql/database.h"
 #include "store/sql/sql.h"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/sql/sql_internal.h"
 
 namespace sotto {

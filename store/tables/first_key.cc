@@ -5,8 +5,8 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/data_load.h"
 #include "store/files/file_rules.h"
 #include "store/schema.h"

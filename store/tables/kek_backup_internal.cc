@@ -6,8 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/crc32.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::internal {
 namespace {

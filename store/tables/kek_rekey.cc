@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 #include "store/key_row_choice.h"

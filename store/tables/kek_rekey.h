@@ -30,7 +30,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/kek/kek.h"
-#include "crypto/keyring.h"
+#include "sotto/keyring.h"
 #include "store/cluster_key.h"
 #include "store/sql/database.h"
 #include "store/sql/sql.h"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
 #include "store/tables/note_rows.h"

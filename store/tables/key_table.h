@@ -43,7 +43,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/keyring.h"
+#include "sotto/keyring.h"
 #include "store/cluster_key.h"
 #include "store/sql/database.h"
 #include "store/tables/key_rows.h"

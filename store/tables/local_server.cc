@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 #include "store/cluster_key.h"
 #include "store/sql/store_url.h"
 

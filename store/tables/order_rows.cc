@@ -4,11 +4,11 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "crypto/pki/certificate.h"
-#include "crypto/pki/eviction.h"
 #include "crypto/sha256.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
+#include "sotto/eviction.h"
 
 namespace sotto {
 namespace {

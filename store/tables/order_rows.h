@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "crypto/pki/eviction.h"
+#include "sotto/eviction.h"
 #include "store/sql/database.h"
 
 namespace sotto {

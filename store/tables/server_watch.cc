@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/tables/lease_rows.h"
 
 namespace sotto {

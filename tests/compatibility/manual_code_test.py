@@ -13,7 +13,7 @@ import unittest
 import manual_code
 from source_tree import ROOT
 
-FLAGS = ["-std=c++20", "-fsyntax-only", f"-I{ROOT}/tools/package/include", f"-I{ROOT}"]
+FLAGS = ["-std=c++20", "-fsyntax-only", f"-I{ROOT}/gossip/include"]
 
 
 def errors_of(source):

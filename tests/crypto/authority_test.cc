@@ -6,7 +6,7 @@
 #include <set>
 
 #include "crypto/pki/certificate_internal.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

@@ -9,7 +9,7 @@
 #include "crypto/pki/removal.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/bytes.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/test_pki.h"
 
 namespace sotto {

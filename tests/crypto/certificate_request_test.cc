@@ -6,7 +6,7 @@
 #include <string>
 
 #include "crypto/pki/authority.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

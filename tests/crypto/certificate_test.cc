@@ -1,10 +1,10 @@
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

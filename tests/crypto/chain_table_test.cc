@@ -15,10 +15,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/chain_rules_internal.h"
 #include "crypto/tls_library_internal.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 #include "tests/support/temp_dir.h"
 
 namespace sotto {

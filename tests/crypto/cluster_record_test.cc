@@ -1,4 +1,4 @@
-#include "crypto/pki/cluster_record.h"
+#include "sotto/cluster_record.h"
 
 #include <gtest/gtest.h>
 
@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/limited_groups.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 #include "tests/support/test_pki.h"
 
 namespace sotto {

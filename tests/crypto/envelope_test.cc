@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "crypto/base64.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/crypto/hex.h"
 #include "tests/crypto/vectors.h"
 #include "tests/support/status_matchers.h"

@@ -1,4 +1,4 @@
-#include "crypto/pki/eviction.h"
+#include "sotto/eviction.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

@@ -11,7 +11,7 @@
 
 #include "crypto/frame/forgotten_senders.h"
 #include "crypto/frame/frame_header.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/crypto/frame_world.h"
 
 namespace sotto {

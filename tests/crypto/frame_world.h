@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "crypto/frame/frame_codec.h"
-#include "crypto/keyring.h"
-#include "crypto/secret_bytes.h"
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
+#include "sotto/keyring.h"
+#include "sotto/member.h"
+#include "sotto/secret_bytes.h"
+#include "sotto/time.h"
 
 namespace sotto::testing {
 

@@ -6,7 +6,7 @@
 
 #include "absl/strings/escaping.h"
 #include "crypto/pki/admission_entries.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/test_pki.h"
 
 namespace sotto {

@@ -1,10 +1,10 @@
-#include "crypto/keyring.h"
+#include "sotto/keyring.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/crypto/hex.h"
 #include "tests/crypto/vectors.h"
 

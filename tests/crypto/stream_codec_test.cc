@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "crypto/frame/frame_codec.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/crypto/frame_world.h"
 
 namespace sotto {

@@ -13,9 +13,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/issuer_pool.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/protocol/rng.h"
 #include "gossip/wire/statement_cache.h"
+#include "sotto/coded_error.h"
 #include "tests/support/seeds.h"
 #include "tests/support/test_pki.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

@@ -18,7 +18,7 @@
 #include "crypto/pki/validity.h"
 #include "crypto/pki/vouching_internal.h"
 #include "gossip/base/bytes.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

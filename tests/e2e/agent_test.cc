@@ -1,5 +1,5 @@
 // An Agent in this process is a member of a cluster of real daemons.
-#include "gossip/agent/agent.h"
+#include "sotto/agent.h"
 
 #include <fcntl.h>
 #include <gmock/gmock.h>
@@ -21,10 +21,10 @@
 
 #include "gossip/agent/agent_queries.h"
 #include "gossip/agent/hosts/known_hosts.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/network/udp_transport.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/in_child.h"

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/agent/node_files.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
+#include "sotto/store.h"
 #include "tests/e2e/own_files.h"
 #include "tests/support/host_network.h"
 #include "tests/support/wait.h"

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/sql/sql.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/database_server.h"

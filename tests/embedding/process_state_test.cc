@@ -26,12 +26,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/agent/agent.h"
-#include "gossip/agent/node_files.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/subprocess.h"
-#include "gossip/server/server.h"
+#include "sotto/agent.h"
+#include "sotto/server.h"
+#include "sotto/store.h"
 #include "tests/support/in_child.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

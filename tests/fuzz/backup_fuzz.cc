@@ -7,7 +7,7 @@
 #include "cmd/sotto/lifecycle/archive.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/base/check.h"
+#include "sotto/certificate.h"
 
 namespace {
 

@@ -6,13 +6,13 @@
 
 #include "absl/strings/str_split.h"
 #include "crypto/pki/admission_entries.h"
-#include "crypto/pki/certificate.h"
-#include "crypto/pki/cluster_record.h"
 #include "crypto/pki/removal.h"
 #include "gossip/agent/certs/issuer_list.h"
 #include "gossip/agent/enroll/group_tokens.h"
 #include "gossip/agent/enroll/name_reuse.h"
 #include "gossip/base/check.h"
+#include "sotto/certificate.h"
+#include "sotto/cluster_record.h"
 #include "tests/support/test_pki.h"
 
 namespace sotto {

@@ -10,7 +10,7 @@
 
 #include "cmd/sottod/dns/responder.h"
 #include "gossip/base/check.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace {
 

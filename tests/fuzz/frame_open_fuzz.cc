@@ -10,8 +10,8 @@
 
 #include "crypto/frame/frame_codec.h"
 #include "crypto/frame/frame_header.h"
-#include "crypto/keyring.h"
 #include "gossip/base/check.h"
+#include "sotto/keyring.h"
 
 namespace sotto {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "gossip/base/check.h"
-#include "gossip/base/group_rule.h"
+#include "sotto/group_rule.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using sotto::GroupRule;

@@ -2,9 +2,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "crypto/pki/certificate.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view uri(reinterpret_cast<const char*>(data), size);

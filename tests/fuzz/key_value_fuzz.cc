@@ -6,7 +6,7 @@
 
 #include "crypto/base64.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/cluster_key.h"
 #include "tests/fuzz/repeats.h"
 

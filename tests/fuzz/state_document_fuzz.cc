@@ -8,7 +8,7 @@
 
 #include "gossip/base/check.h"
 #include "gossip/protocol/state/delta.h"
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
 
 namespace sotto {
 namespace {

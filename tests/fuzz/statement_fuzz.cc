@@ -3,8 +3,8 @@
 #include <string_view>
 
 #include "gossip/base/check.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/wire/statement_codec.h"
+#include "sotto/endpoint_text.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using sotto::DropReason;

@@ -8,8 +8,8 @@
 
 #include "cmd/sotto/render/template.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/config/toml_text.h"
+#include "sotto/coded_error.h"
 
 namespace {
 

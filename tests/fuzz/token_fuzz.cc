@@ -6,7 +6,7 @@
 #include "crypto/sha256.h"
 #include "gossip/agent/enroll/token.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/wire/wire.h"
+#include "sotto/coded_error.h"
 
 namespace {
 

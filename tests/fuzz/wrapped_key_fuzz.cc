@@ -9,10 +9,10 @@
 #include "crypto/base64.h"
 #include "crypto/kek/envelope.h"
 #include "crypto/kek/kek.h"
-#include "crypto/secret_bytes.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
+#include "sotto/secret_bytes.h"
 #include "tests/fuzz/repeats.h"
 
 namespace sotto {

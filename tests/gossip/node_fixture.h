@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "crypto/pki/authority.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/node.h"
+#include "sotto/coded_error.h"
+#include "sotto/node.h"
 #include "tests/support/wait.h"
 
 namespace sotto {

@@ -88,6 +88,7 @@ class RowMutationsTest(unittest.TestCase):
     def compile(self, name, source):
         output = self.work / f"{name}.o"
         subprocess.run(["g++", "-std=c++20", "-O0" if name == "mutant" else "-O1", f"-I{ROOT}",
+                        f"-I{ROOT}/gossip/include",
                         "-c", "-o", output, "-xc++", "-"], input=source, text=True, check=True)
         return output
 

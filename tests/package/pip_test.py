@@ -40,7 +40,7 @@ class Pip(unittest.TestCase):
                        cwd=target, check=True)
         installed, = metadata.distributions(path=[target])
         self.assertIn(f'SOTTO_VERSION "{installed.version}"',
-                      (ROOT / "gossip/version.h").read_text())
+                      (ROOT / "gossip/include/sotto/version.h").read_text())
 
 
 if __name__ == "__main__":

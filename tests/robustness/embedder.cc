@@ -11,8 +11,8 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
+#include "sotto/coded_error.h"
 
 namespace {
 

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
+#include "sotto/time.h"
 
 namespace sotto::sim {
 

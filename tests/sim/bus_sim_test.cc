@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/protocol/rng.h"
-#include "gossip/testing/sim_cluster.h"
+#include "sotto/coded_error.h"
+#include "sotto/sim_cluster.h"
 #include "tests/support/seeds.h"
 
 namespace sotto {

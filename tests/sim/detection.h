@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
+#include "sotto/time.h"
 
 namespace sotto::sim {
 

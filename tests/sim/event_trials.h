@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/testing/world.h"
+#include "sotto/time.h"
 
 namespace sotto::sim {
 

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <variant>
 
-#include "gossip/protocol/said.h"
 #include "gossip/testing/world.h"
+#include "sotto/said.h"
 
 namespace sotto::sim {
 namespace {

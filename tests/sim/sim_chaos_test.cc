@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "gossip/testing/sim_cluster_chaos.h"
+#include "sotto/testing.h"
 
 namespace sotto::testing {
 namespace {

@@ -1,5 +1,5 @@
 // The test kit: that it shows what a real node would show, and that a run can be had again.
-#include "gossip/testing/sim_cluster.h"
+#include "sotto/sim_cluster.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -11,13 +11,13 @@
 #include <variant>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/protocol/lease/machine.h"
 #include "gossip/protocol/permissions.h"
-#include "gossip/testing/sim_cluster.h"
 #include "gossip/testing/world.h"
 #include "gossip/wire/lease_codec.h"
 #include "gossip/wire/wire.h"
+#include "sotto/coded_error.h"
+#include "sotto/sim_cluster.h"
 
 namespace sotto {
 namespace {

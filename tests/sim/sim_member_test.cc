@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "gossip/testing/sim_cluster.h"
+#include "sotto/sim_cluster.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/testing/sim_cluster_chaos.h"
+#include "sotto/testing.h"
 #include "tests/support/seeds.h"
 
 namespace sotto::testing {

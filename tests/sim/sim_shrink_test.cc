@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/testing/sim_cluster_chaos.h"
+#include "sotto/testing.h"
 
 namespace sotto::testing {
 namespace {

@@ -17,8 +17,8 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/protocol/rng.h"
 #include "gossip/testing/network.h"
-#include "gossip/testing/sim_cluster.h"
 #include "gossip/testing/world.h"
+#include "sotto/sim_cluster.h"
 #include "tests/support/seeds.h"
 
 namespace sotto {

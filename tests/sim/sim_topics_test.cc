@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/testing/sim_cluster.h"
 #include "gossip/testing/sim_cluster_bus.h"
+#include "sotto/coded_error.h"
+#include "sotto/sim_cluster.h"
 
 namespace sotto {
 namespace {

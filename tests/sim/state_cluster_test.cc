@@ -3,9 +3,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
-#include "gossip/testing/sim_cluster.h"
 #include "gtest/gtest.h"
+#include "sotto/coded_error.h"
+#include "sotto/sim_cluster.h"
 
 namespace sotto::testing {
 namespace {

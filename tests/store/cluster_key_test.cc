@@ -14,7 +14,7 @@
 #include "crypto/base64.h"
 #include "crypto/kek/envelope.h"
 #include "crypto/kek/kek.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/open_store.h"
 #include "store/systems_rows.h"
 #include "store/systems_table.h"

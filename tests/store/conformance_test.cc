@@ -13,8 +13,8 @@
 #include <thread>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/cluster_key.h"
 #include "store/systems_rows.h"
 #include "tests/store/store_under_test.h"

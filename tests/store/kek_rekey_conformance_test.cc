@@ -15,7 +15,7 @@
 
 #include "absl/strings/ascii.h"
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/cluster_key.h"
 #include "store/schema.h"
 #include "store/systems_rows.h"

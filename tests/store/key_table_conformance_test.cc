@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/cluster_key.h"
 #include "store/open_store.h"
 #include "store/schema.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/schema.h"
 #include "store/schema_script.h"
 #include "store/table_creation.h"

@@ -13,7 +13,7 @@
 #include <thread>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/open_store.h"
 #include "store/sql/database.h"
 #include "tests/store/fault_vfs.h"

@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/cluster_key.h"
 #include "store/schema.h"
 #include "store/systems_rows.h"

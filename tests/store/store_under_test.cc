@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

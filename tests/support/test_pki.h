@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/tls_context.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

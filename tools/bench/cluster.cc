@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tools/bench/allocations.h"
 #include "tools/bench/cluster_lab.h"
 #include "tools/bench/measure.h"

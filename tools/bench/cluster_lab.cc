@@ -13,8 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "crypto/pki/authority.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto::bench {
 namespace {

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
 #include "tools/bench/measure.h"
 
 namespace sotto::bench {

@@ -23,7 +23,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tools/bench/loss.h"
 #include "tools/bench/measure.h"
 #include "tools/bench/rotation_lab.h"

@@ -18,7 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "gossip/agent/keys/standalone_keys.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
 #include "store/cluster_key.h"
 #include "tools/bench/cluster_lab.h"
 #include "tools/bench/switched_sql.h"

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "gossip/base/check.h"
-#include "gossip/testing/sim_cluster.h"
-#include "gossip/testing/sim_cluster_chaos.h"
+#include "sotto/sim_cluster.h"
+#include "sotto/testing.h"
 #include "tools/bench/measure.h"
 
 namespace sotto::bench {

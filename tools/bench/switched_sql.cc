@@ -3,8 +3,8 @@
 #include <string>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::bench {
 namespace {

@@ -105,9 +105,8 @@ class CMake(unittest.TestCase):
             bazel_sources("//cmd/sottod", "//cmd/sotto", "//cmd/web:sotto-web"))
 
     def test_the_public_headers_are_those_of_tools_install(self) -> None:
-        paths = glob.glob("include/**/*.h", root_dir=top_level(), recursive=True)
-        self.assertEqual({path: read(f"{top_level()}/{path}") for path in paths},
-                         contents.header_files(ROOT))
+        self.assertIn(f'TYPE DIRECTORY FILES "{ROOT}/{contents.INCLUDE}/sotto")',
+                      read(f"{top_level()}/cmake_install.cmake"))
 
     def test_asio_is_configured_as_in_the_bazel_build(self) -> None:
         command = units_of("sotto_library")[0]["command"]

@@ -53,7 +53,8 @@ function(sotto_compile target)
     UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   # -iquote comes before an enclosing project's include paths, which may have a "store/" too.
   target_compile_options(${target} PRIVATE
-    "-iquote${PROJECT_SOURCE_DIR}" "-iquote${sotto_generated}" -fexceptions -frtti
+    "-iquote${PROJECT_SOURCE_DIR}" "-iquote${PROJECT_SOURCE_DIR}/gossip/include"
+    "-iquote${sotto_generated}" -fexceptions -frtti
     -ffunction-sections -fstack-protector-strong ${sotto_flags_${SOTTO_CONFIG}})
   target_compile_definitions(${target} PRIVATE _GLIBCXX_ASSERTIONS)
   if(NOT PROJECT_IS_TOP_LEVEL)

@@ -7,7 +7,7 @@ install(TARGETS sotto_library sotto_testing EXPORT sottoTargets
 if(TARGET sotto_server)
   install(TARGETS sotto_server EXPORT sottoTargets)
 endif()
-install(DIRECTORY "${PROJECT_BINARY_DIR}/include/sotto" TYPE INCLUDE)
+install(DIRECTORY gossip/include/sotto TYPE INCLUDE)
 install(EXPORT sottoTargets NAMESPACE sotto:: DESTINATION "${sotto_package_directory}")
 install(FILES "${CMAKE_CURRENT_LIST_DIR}/sottoConfig.cmake" "${sotto_version_file}"
         DESTINATION "${sotto_package_directory}")

@@ -1,12 +1,10 @@
 # sotto::sotto is every source in crypto/, gossip/ and store/, except in server/ and testing/.
 # sotto::testing is gossip/testing/.
 include(CMakePackageConfigHelpers)
-include("${CMAKE_CURRENT_LIST_DIR}/headers.cmake")
 
 sotto_glob(sotto_sources crypto/*.cc gossip/*.cc store/*.cc)
 sotto_glob(sotto_testing_sources gossip/testing/*.cc)
 list(FILTER sotto_sources EXCLUDE REGEX "^gossip/(server|testing)/")
-sotto_write_public_headers("${PROJECT_BINARY_DIR}/include")
 
 add_library(sotto_library STATIC)
 set_target_properties(sotto_library PROPERTIES OUTPUT_NAME sotto EXPORT_NAME sotto)
@@ -14,7 +12,7 @@ sotto_compile(sotto_library ${sotto_sources})
 target_compile_features(sotto_library PUBLIC cxx_std_20)
 target_compile_definitions(sotto_library PUBLIC ${sotto_definitions})
 target_include_directories(sotto_library SYSTEM
-  INTERFACE "$<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/include>"
+  INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/gossip/include>"
   PRIVATE "${SOTTO_LIBPQ_INCLUDE_DIR}" "${SOTTO_MARIADB_INCLUDE_DIR}")
 target_link_options(sotto_library INTERFACE ${sotto_sanitizer})
 target_link_libraries(sotto_library

@@ -62,6 +62,12 @@ def unity_units(root, package):
     return units
 
 
+def public_headers(root):
+    """Maps each public header, as it is included, to its target in //gossip/include."""
+    return {header: name for name, (headers, _) in _targets_of(root, "gossip/include").items()
+            for header in headers}
+
+
 def _absolute(label, package):
     if label.startswith(":"):
         return package, label[1:]

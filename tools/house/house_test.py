@@ -97,7 +97,7 @@ class Includes(unittest.TestCase):
         line = "#include <openssl/evp.h>\n"
         self.assertEqual(messages("crypto/frame/frame_codec.cc", line), [])
         self.assertTrue(messages("gossip/node.cc", line))
-        self.assertTrue(messages("crypto/keyring.h", header("crypto/keyring.h", line)))
+        self.assertTrue(messages("crypto/hkdf.h", header("crypto/hkdf.h", line)))
         path = "crypto/openssl_internal.h"
         self.assertEqual(messages(path, header(path, line)), [])
 
@@ -105,7 +105,7 @@ class Includes(unittest.TestCase):
         for name in ("boost/asio.hpp", "boost/beast/http.hpp", "google/protobuf/message.h"):
             line = f"#include <{name}>\n"
             self.assertEqual(messages("gossip/node.cc", line), [], name)
-            self.assertTrue(messages("gossip/node.h", header("gossip/node.h", line)), name)
+            self.assertTrue(messages("sotto/node.h", header("sotto/node.h", line)), name)
 
     def test_sql_stays_in_store(self):
         self.assertEqual(messages("store/sqlite_table.cc", "#include <sqlite3.h>\n"), [])
@@ -146,15 +146,30 @@ def _includes(path, name):
 class Rooms(unittest.TestCase):
     def test_includes_go_downward(self):
         for path, name in (("gossip/base/a.cc", "crypto/b.h"), ("crypto/a.h", "gossip/wire/b.h"),
-                           ("gossip/protocol/a.cc", "gossip/node.h"), ("store/a.cc", "cmd/b.h"),
+                           ("gossip/protocol/a.cc", "sotto/node.h"), ("store/a.cc", "cmd/b.h"),
                            ("gossip/node/a.cc", "store/b.h"), ("cmd/a.cc", "tests/b.h"),
                            ("gossip/node.cc", "gossip/testing/b.h")):
             self.assertTrue(_includes(path, name), (path, name))
             self.assertEqual(_includes(name, path.replace(".cc", ".h")), [], (name, path))
 
+    def test_the_agent_and_the_server_are_above_the_store(self):
+        for path, name in (("store/a.cc", "gossip/agent/b.h"), ("store/a.cc", "sotto/agent.h"),
+                           ("gossip/agent/a.cc", "gossip/server/b.h"),
+                           ("gossip/server/a.cc", "cmd/b.h")):
+            self.assertTrue(_includes(path, name), (path, name))
+            self.assertEqual(_includes(name, path.replace(".cc", ".h")), [], (name, path))
+
+    def test_a_public_header_includes_only_public_headers_below_it(self):
+        path = "gossip/include/sotto/agent.h"
+        self.assertIn("no internal one", str(messages(path, '#include "gossip/base/check.h"\n')))
+        self.assertTrue(_includes(path, "sotto/server.h"))
+        self.assertTrue(_includes(path, "sotto/testing.h"))
+        self.assertEqual(_includes(path, "sotto/node.h"), [])
+        self.assertIn("BUILD.bazel", str(messages("gossip/include/sotto/new.h", "")))
+
     def test_tests_may_include_all(self):
         self.assertEqual(_includes("tests/a.cc", "gossip/server/log/log.h"), [])
-        self.assertEqual(_includes("gossip/testing/a.cc", "gossip/node.h"), [])
+        self.assertEqual(_includes("gossip/testing/a.cc", "sotto/node.h"), [])
 
 
 class Core(unittest.TestCase):
@@ -222,7 +237,7 @@ class Purity(unittest.TestCase):
     def check(self, text):
         with tempfile.TemporaryDirectory() as root:
             os.makedirs(os.path.join(root, "gossip"))
-            for name, body in (("gossip/a.cc", text), ("gossip/node.h", "#define NODE 1\n")):
+            for name, body in (("gossip/a.cc", text), ("sotto/node.h", "#define NODE 1\n")):
                 with open(os.path.join(root, name), "w", encoding="utf-8") as file:
                     file.write(body)
             return purity.check_file("g++", root, "gossip/a.cc", ["gossip/a.cc"])
@@ -238,7 +253,7 @@ class Purity(unittest.TestCase):
             self.assertTrue(self.check(f"#include <{name}>\n"), name)
 
     def test_a_header_of_this_tree_outside_the_core_is_found(self):
-        self.assertTrue(self.check('#include "gossip/node.h"\n'))
+        self.assertTrue(self.check('#include "sotto/node.h"\n'))
 
     def test_a_file_that_does_not_compile_is_an_error_and_no_pass(self):
         with self.assertRaises(purity.CompileError):

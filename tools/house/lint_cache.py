@@ -41,7 +41,7 @@ def _includes(path: str) -> list[str]:
     found: list[str] = []
     for quoted, public in _INCLUDE.findall(pathlib.Path(path).read_bytes()):
         name = (quoted or public).decode().replace(".pb.h", ".proto")
-        places = (os.path.dirname(path), "", "tools/package/include")
+        places = (os.path.dirname(path), "", "gossip/include")
         found += filter(os.path.isfile, (os.path.join(place, name) for place in places))
     return found
 

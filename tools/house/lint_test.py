@@ -187,7 +187,7 @@ class SourceArchive(unittest.TestCase):
     def test_a_check_that_finds_no_input_fails(self) -> None:
         self.expect("tools/lint --only=exempt-list,flake8", 1, "found no files")
         self.expect("tools/purity", 1, "found no files")
-        self.write("gossip/base/error_codes.h", "")
+        self.write("gossip/include/sotto/error_codes.h", "")
         self.expect("python3 tools/tidy_codes.py", 1, "drop_reason.cc")
         self.write("crypto/frame/drop_reason.cc", "")
         self.expect("python3 tools/tidy_codes.py", 1, "has no ToString")

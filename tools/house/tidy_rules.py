@@ -2,10 +2,11 @@
 (line, message) pairs; the paths decide which rules apply.
 """
 
+import functools
 import os
 import re
 
-from house import doc_links, message_searches, python_client, review_guide
+from house import core_sources, doc_links, message_searches, python_client, review_guide
 
 LINE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -154,10 +155,34 @@ def _under(path, prefixes):
 # The rooms of the product, from the ground up: each includes its own headers and those below it.
 ROOMS = ("gossip/base/", "crypto/", "gossip/protocol/", "gossip/wire/", "gossip/network/",
          "gossip/", "store/", "gossip/agent/", "gossip/server/", "cmd/")
+PUBLIC = "gossip/include/"
+# The module of each target of //gossip/include.
+PUBLIC_MODULES = {"pure": "gossip/base/", "base": "gossip/base/", "crypto": "crypto/",
+                  "protocol": "gossip/protocol/", "node": "gossip/", "agent": "gossip/agent/",
+                  "server": "gossip/server/", "testing": "gossip/testing/"}
+
+
+@functools.cache
+def _public_headers():
+    root = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+    return core_sources.public_headers(root)
+
+
+def _implemented_in(path):
+    """A public header counts as a file of the module that implements it."""
+    return PUBLIC_MODULES.get(_public_headers().get(path.removeprefix(PUBLIC)), path)
+
+
+def _public_header(path, text):
+    if path.removeprefix(PUBLIC) not in _public_headers():
+        yield 1, f"add this header to a target in {PUBLIC}BUILD.bazel"
+    yield from _match_lines(text, r'^\s*#\s*include\s*[<"](cmd|crypto|gossip|store)/\S*',
+                            "{}: a public header includes no internal one")
 
 
 def _room(path):
     """Its place in ROOMS; None outside of them, as for tests and the simulator."""
+    path = _implemented_in(path)
     if path.startswith("gossip/testing/"):
         return None
     rooms = [room for room in ROOMS if path.startswith(room)]
@@ -173,7 +198,7 @@ def _upward(path, text):
         if not match:
             continue
         name = match.group(1)
-        if name.startswith(("tests/", "tools/", "gossip/testing/")):
+        if _implemented_in(name).startswith(("tests/", "tools/", "gossip/testing/")):
             yield number, f"<{name}>: the product includes nothing of tests and tools"
         elif (_room(name) or 0) > here:
             yield number, f"<{name}> is above {ROOMS[here]} (ARCHITECTURE.md, Modules)"
@@ -204,6 +229,8 @@ def _sources(path, text):
     code = strip_code(text)
     yield from _includes(path, text)
     yield from _upward(path, text)
+    if path.startswith(PUBLIC):
+        yield from _public_header(path, text)
     for first, last in functions_of(code):
         if last - first + 1 > FUNCTION_LINES_MAX:
             yield first, f"a function of {last - first + 1} lines; at most {FUNCTION_LINES_MAX}"

@@ -3,13 +3,12 @@ tools how to use it. All of them come from this one list.
 """
 
 import os
+import pathlib
 import re
-import subprocess
 from typing import Iterable, NamedTuple, Tuple
 
-# Public headers; whatever they include goes along.
-FACE = "tools/package/include"
-OURS = ("cmd", "crypto", "gossip", "store")
+INCLUDE = "gossip/include"
+VERSION_HEADER = f"{INCLUDE}/sotto/version.h"
 
 # With these, a Bazel workspace downloads nothing: where they lie in the tree, and in a prefix.
 RULES = "tools/bazel"
@@ -22,7 +21,6 @@ class Library(NamedTuple):
     target: str        # sotto::<target>
     pc: str            # <pc>.pc
     bazel: str         # what builds the archive
-    headers: Tuple[str, ...]  # the public ones, below FACE
     about: str
     needs: Tuple[str, ...] = ()  # other libraries of this list
     links: Tuple[str, ...] = ()  # the flags of system libraries that only this one needs
@@ -30,11 +28,11 @@ class Library(NamedTuple):
 
 LIBRARIES = (
     Library("sotto", "sotto", "sotto", "//tools/package/archives:sotto",
-            ("sotto/agent.h", "sotto/node.h", "sotto/store.h"), "Encrypted cluster membership"),
+            "Encrypted cluster membership"),
     Library("sotto_testing", "testing", "sotto-testing", "//tools/package/archives:sotto_testing",
-            ("sotto/testing.h",), "Simulated sotto clusters for unit tests", needs=("sotto",)),
+            "Simulated sotto clusters for unit tests", needs=("sotto",)),
     Library("sotto_server", "server", "sotto-server", "//tools/package/archives:sotto_server",
-            ("sotto/server.h",), "A sotto member with the admin API", needs=("sotto",),
+            "A sotto member with the admin API", needs=("sotto",),
             links=("-lboost_json",)),
 )
 
@@ -71,55 +69,21 @@ class ContentsError(Exception):
 
 
 def version(root: str) -> Tuple[int, ...]:
-    """(major, minor, patch) of gossip/version.h, whose spellings must agree."""
-    with open(os.path.join(root, "gossip/version.h"), encoding="utf-8") as file:
+    """(major, minor, patch) of VERSION_HEADER, whose spellings must agree."""
+    with open(os.path.join(root, VERSION_HEADER), encoding="utf-8") as file:
         text = file.read()
     numbers = tuple(int(re.search(rf"#define SOTTO_VERSION_{part} (\d+)$", text, re.M).group(1))
                     for part in ("MAJOR", "MINOR", "PATCH"))
     dotted = ".".join(map(str, numbers))
     if f'#define SOTTO_VERSION "{dotted}"' not in text:
-        raise ContentsError(f"gossip/version.h: SOTTO_VERSION is not {dotted}")
+        raise ContentsError(f"{VERSION_HEADER}: SOTTO_VERSION is not {dotted}")
     return numbers
 
 
-def _reached(root: str, header: str, compiler: str = "g++") -> set[str]:
-    """The header and every header of the tree that it reaches, by the compiler's account."""
-    done = subprocess.run([compiler, "-std=c++20", "-x", "c++", "-I.", f"-I{FACE}", "-M", header],
-                          cwd=root, check=False, capture_output=True, text=True)
-    if done.returncode != 0:
-        raise ContentsError(f"{header} does not compile: {done.stderr.strip()}")
-    names = done.stdout.replace("\\\n", " ").split()[1:]
-    return {os.path.normpath(name) for name in names if not os.path.isabs(name)}
-
-
-def headers(root: str, library: Library, compiler: str = "g++") -> list[str]:
-    """Every header of the tree that the library's public ones reach."""
-    return sorted({path for header in library.headers
-                   for path in _reached(root, f"{FACE}/{header}", compiler)})
-
-
 def header_files(root: str) -> dict[str, str]:
-    """{path in the prefix: text} of the public headers, and of all that they include."""
-    paths = {path for library in LIBRARIES for path in headers(root, library)}
-    files = {}
-    for path in sorted(paths):
-        with open(os.path.join(root, path), encoding="utf-8") as file:
-            files[installed_header(path)] = installed_text(file.read())
-    return files
-
-
-def installed_header(path: str) -> str:
-    """Where a header of the tree lies in a package: everything is below include/sotto."""
-    if path.startswith(FACE + "/"):
-        return "include/" + path[len(FACE) + 1:]
-    return "include/sotto/" + path
-
-
-def installed_text(text: str) -> str:
-    """Our headers name each other from the top of the tree. In a package that is include/sotto, and
-    a search path for it would offer our "gossip/" and "store/" to everybody's includes."""
-    return re.sub(r'^(\s*#\s*include\s+")(?=(?:' + "|".join(OURS) + r')/)', r"\1sotto/", text,
-                  flags=re.M)
+    """{path in the prefix: text} of the public headers."""
+    return {f"include/sotto/{path.name}": path.read_text("utf-8")
+            for path in sorted(pathlib.Path(root, INCLUDE, "sotto").glob("*.h"))}
 
 
 def check_links(flags: Iterable[str]) -> None:
@@ -215,7 +179,7 @@ cc_import(
 
 cc_library(
     name = "{library.target}",
-    hdrs = glob(["include/sotto/**/*.h"]),
+    hdrs = glob(["include/sotto/*.h"]),
     defines = [{', '.join(f'"{define}"' for define in DEFINES)}],
     strip_include_prefix = "include",
 {linkopts}    deps = [":{library.name}_archive"{deps}],

@@ -40,53 +40,18 @@ class Contents(unittest.TestCase):
         self.assertTrue(linked)
         self.assertEqual([path for path in linked if not os.path.exists(path)], [])
 
-    def test_public_headers_reach_headers_of_ours_and_no_heavy_ones(self):
-        for library in contents.LIBRARIES:
-            for header in library.headers:
-                done = subprocess.run(
-                    ["g++", "-std=c++20", "-x", "c++", "-I.", f"-I{contents.FACE}", "-M",
-                     f"{contents.FACE}/{header}"],
-                    cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True)
-                self.assertIsNone(
-                    re.search(r"/(boost|openssl|google/protobuf)/|sqlite3\.h|\.pb\.h"
-                              r"|\b(cmd|crypto|gossip|store)/\S*_internal\.h",
-                              done.stdout), header)
-                self.assertIn("absl/status/status", done.stdout)
-
-    def test_what_an_installed_header_includes_of_ours_is_installed_too(self):
-        packed = {path for library in contents.LIBRARIES
-                  for path in contents.headers(ROOT, library)}
-        self.assertIn("gossip/node.h", packed)
-        self.assertIn("gossip/agent/agent.h", packed)
-        self.assertNotIn("gossip/agent/agent_parts.h", packed)
-        places = {contents.installed_header(path)[len("include/"):] for path in packed}
-        for path in sorted(packed):
-            with open(os.path.join(ROOT, path), encoding="utf-8") as file:
-                text = contents.installed_text(file.read())
-            for name in re.findall(r'#include "([^"]+)"', text):
-                self.assertTrue(name in places or name.startswith("absl/"), f"{path}: {name}")
-
-    def test_the_public_headers_compile_from_an_installation(self):
-        source = "".join(f"#include <{path}>\n" for library in contents.LIBRARIES
-                         for path in library.headers)
+    def test_each_installed_header_compiles_alone_and_reaches_no_heavy_library(self):
+        files = contents.header_files(ROOT)
+        self.assertIn("include/sotto/agent.h", files)
         with tempfile.TemporaryDirectory() as folder:
-            prefix.install(folder, [prefix.Entry(place, text.encode()) for place, text
-                                    in contents.header_files(ROOT).items()], "0")
+            prefix.install(folder, [prefix.Entry(place, text.encode())
+                                    for place, text in files.items()], "0")
             done = subprocess.run(
-                ["g++", "-std=c++20", "-fsyntax-only", "-Iinclude", "-x", "c++", "-"], cwd=folder,
-                input=source, check=False, text=True, capture_output=True)
-        self.assertEqual(done.returncode, 0, done.stderr)
-
-    def test_a_face_that_does_not_compile_is_an_error(self):
-        broken = contents.LIBRARIES[0]._replace(headers=("sotto/nothing.h",))
-        with self.assertRaisesRegex(contents.ContentsError, "nothing.h does not compile"):
-            contents.headers(ROOT, broken)
-
-    def test_includes_are_moved_below_sotto_and_no_others(self):
-        self.assertEqual(contents.installed_text('#include "gossip/a.h"\n#include "absl/b.h"\n'
-                                                 '// "gossip/a.h"\n#include <gossip/a.h>\n'),
-                         '#include "sotto/gossip/a.h"\n#include "absl/b.h"\n'
-                         '// "gossip/a.h"\n#include <gossip/a.h>\n')
+                ["g++", "-std=c++20", "-fsyntax-only", "-H", "-Iinclude", "-x", "c++", *files],
+                cwd=folder, check=False, text=True, capture_output=True)
+        self.assertEqual(done.returncode, 0, re.findall(".*error.*", done.stderr))
+        self.assertIn("absl/status/status", done.stderr)
+        self.assertIsNone(re.search(r"/(boost|openssl|google/protobuf)/|sqlite3\.h", done.stderr))
 
     def test_the_rules_for_bazel_name_themselves_where_they_are_installed(self):
         files = contents.bazel_rules(ROOT)
@@ -115,10 +80,11 @@ class Contents(unittest.TestCase):
 
     def test_the_version_is_told_once(self):
         with tempfile.TemporaryDirectory() as root:
-            os.mkdir(os.path.join(root, "gossip"))
+            path = os.path.join(root, contents.VERSION_HEADER)
+            os.makedirs(os.path.dirname(path))
 
             def write(dotted):
-                with open(os.path.join(root, "gossip/version.h"), "w", encoding="utf-8") as file:
+                with open(path, "w", encoding="utf-8") as file:
                     file.write("#define SOTTO_VERSION_MAJOR 1\n#define SOTTO_VERSION_MINOR 2\n"
                                f'#define SOTTO_VERSION_PATCH 3\n#define SOTTO_VERSION "{dotted}"\n')
             write("1.2.3")
@@ -154,8 +120,7 @@ class Version(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.root = folder.name
         self.enterContext(unittest.mock.patch.dict(os.environ, SOURCE_DATE_EPOCH=""))
-        os.mkdir(os.path.join(self.root, "gossip"))
-        shutil.copy(os.path.join(ROOT, "gossip/version.h"), os.path.join(self.root, "gossip"))
+        shutil.copytree(f"{ROOT}/{contents.INCLUDE}", f"{self.root}/{contents.INCLUDE}")
 
     def git(self, *words):
         subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@b.c", *words], check=True,
@@ -170,7 +135,7 @@ class Version(unittest.TestCase):
         commit = stamp.commit(self.root)
         self.assertRegex(commit, "^[0-9a-f]{7}$")
         self.assertEqual(stamp.commit(self.root + "/gossip"), "")
-        os.remove(self.root + "/gossip/version.h")
+        os.remove(self.root + "/gossip/include/sotto/version.h")
         self.assertEqual(stamp.commit(self.root), commit + ".changed")
 
     def commit_at(self, seconds, *options):
@@ -201,7 +166,7 @@ class Version(unittest.TestCase):
             subprocess.run(["dpkg", "--compare-versions", older, "lt", newer], check=True)
 
     def test_the_time_comes_from_the_variable_the_commit_or_the_archive(self):
-        os.utime(self.root + "/gossip/version.h", (0, 1_600_000_000))
+        os.utime(self.root + "/gossip/include/sotto/version.h", (0, 1_600_000_000))
         self.assertEqual(stamp.source_time(self.root), 1_600_000_000)
         self.git("init", "--quiet")
         self.commit_at(1_700_000_000)

@@ -38,7 +38,7 @@ def source_time(root: str) -> int:
     if commit(root):
         return int(_git(root, "log", "-1", "--no-show-signature", "--format=%ct"))
     # `git archive` gives each file the commit's time.
-    return int(os.path.getmtime(os.path.join(root, "gossip/version.h")))
+    return int(os.path.getmtime(os.path.join(root, "gossip/include/sotto/version.h")))
 
 
 def bazel_flags(root: str) -> list[str]:

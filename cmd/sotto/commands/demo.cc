@@ -12,8 +12,8 @@
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/interrupt.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 

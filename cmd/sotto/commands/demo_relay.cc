@@ -21,9 +21,9 @@
 #include "cmd/sotto/lock/watchdog.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/agent/lease/boot_clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/subprocess.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

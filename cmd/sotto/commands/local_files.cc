@@ -11,11 +11,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/sotto/complaint.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/check_config.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/config/own_address.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_judge.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"

@@ -15,8 +15,8 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 #include "cmd/web/accounts.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 

@@ -13,11 +13,11 @@
 #include "cmd/sotto/complaint.h"
 #include "gossip/agent/enroll/group_tokens.h"
 #include "gossip/base/bytes.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/config.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 

@@ -11,8 +11,8 @@
 #include "absl/status/status.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 

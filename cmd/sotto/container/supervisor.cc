@@ -14,7 +14,7 @@
 #include <string>
 
 #include "cmd/sotto/exit_code.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

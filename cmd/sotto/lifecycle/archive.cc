@@ -8,9 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "crypto/sha256.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
+#include "sotto/coded_error.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "cmd/sotto/lifecycle/restore_plan.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/certs/evicted_file.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/certs/issuer_list.h"
@@ -12,6 +11,7 @@
 #include "gossip/agent/enroll/preshared_token.h"
 #include "gossip/agent/settings.h"
 #include "gossip/server/config/service_user.h"
+#include "sotto/certificate.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_info.h"
 #include "store/files/state_directory.h"

@@ -25,9 +25,9 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/lease/lease_service.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/coded_error.h"
 #include "store/files/state_directory.h"
 #include "store/sql/store_url.h"
 

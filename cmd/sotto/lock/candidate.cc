@@ -7,10 +7,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/lease/boot_clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/reply_wait.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

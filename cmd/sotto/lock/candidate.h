@@ -16,8 +16,8 @@
 #include "cmd/sotto/lock/caught_signals.h"
 #include "cmd/sotto/lock/notifier.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/time.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/time.h"
 
 namespace sotto::cli {
 

@@ -13,7 +13,7 @@
 #include <initializer_list>
 
 #include "gossip/base/descriptor.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto::cli {
 

@@ -18,11 +18,11 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/agent/lease/boot_clock.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/error_codes.h"
+#include "sotto/leases.h"
 
 namespace sotto::cli {
 namespace {

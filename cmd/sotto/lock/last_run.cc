@@ -12,8 +12,8 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/agent/lease/boot_clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/state/last_run_key.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "gossip/base/time.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/time.h"
 
 namespace sotto::cli {
 

@@ -18,10 +18,10 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/agent/lease/boot_clock.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

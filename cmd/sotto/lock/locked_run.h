@@ -10,7 +10,7 @@
 
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/lock/candidate.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto::cli {
 

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "cmd/sotto/context.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto::cli {
 

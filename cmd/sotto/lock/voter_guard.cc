@@ -11,7 +11,7 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/agent/lease/boot_clock.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "gossip/base/descriptor.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto::cli {
 

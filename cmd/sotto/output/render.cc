@@ -11,7 +11,7 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::cli {
 namespace {

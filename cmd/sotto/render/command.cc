@@ -29,7 +29,6 @@
 #include "cmd/sotto/render/schedule.h"
 #include "cmd/sotto/render/template.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
@@ -37,6 +36,7 @@
 #include "gossip/server/api/client/older_daemons.h"
 #include "gossip/server/api/codec.h"
 #include "gossip/server/api/request_parser.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::cli {

@@ -6,9 +6,9 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/api/services/instance_lists.h"
 #include "gossip/server/api/services/lookup.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -10,13 +10,13 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/escape.h"
-#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/toml_text.h"
-#include "gossip/state/service.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/member.h"
+#include "sotto/service.h"
 
 namespace sotto::cli {
 namespace {

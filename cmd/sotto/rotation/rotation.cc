@@ -6,7 +6,7 @@
 #include "absl/algorithm/container.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

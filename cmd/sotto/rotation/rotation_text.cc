@@ -9,8 +9,8 @@
 
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/codes/codes.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

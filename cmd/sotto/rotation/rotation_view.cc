@@ -15,7 +15,7 @@
 #include "cmd/sotto/output/width.h"
 #include "cmd/sotto/progress.h"
 #include "cmd/sotto/rotation/rotation_text.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

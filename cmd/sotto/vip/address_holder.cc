@@ -16,9 +16,9 @@
 #include "cmd/sotto/vip/netlink.h"
 #include "cmd/sotto/vip/reporter.h"
 #include "gossip/agent/lease/boot_clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/reply_wait.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -14,8 +14,8 @@
 #include "cmd/sotto/vip/address.h"
 #include "cmd/sotto/vip/interfaces.h"
 #include "cmd/sotto/vip/neighbours.h"
-#include "gossip/base/time.h"
 #include "gossip/server/api/leases/messages.h"
+#include "sotto/time.h"
 
 namespace sotto::cli {
 

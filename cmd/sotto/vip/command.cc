@@ -12,10 +12,10 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/vip/address_holder.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/wire/lease_codec.h"
+#include "sotto/coded_error.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::cli {
 namespace {

@@ -8,9 +8,9 @@
 #include <optional>
 
 #include "cmd/sotto/vip/netlink.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/server/config/address_flags.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto::cli {
 namespace {

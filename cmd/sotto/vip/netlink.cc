@@ -10,8 +10,8 @@
 #include <cstring>
 #include <type_traits>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "gossip/agent/lease/boot_clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/escape.h"
 #include "gossip/server/api/client/older_daemons.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto::consul {
 namespace {

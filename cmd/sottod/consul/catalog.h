@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto::consul {
 

@@ -8,11 +8,11 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/url_text.h"
 #include "gossip/server/api/request_parser.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::consul {
 namespace {

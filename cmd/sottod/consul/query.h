@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto::consul {
 

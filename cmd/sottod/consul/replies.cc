@@ -11,9 +11,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "crypto/sha256.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
 #include "gossip/state/lookup_rule.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::consul {
 namespace {

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto::dns {
 namespace {

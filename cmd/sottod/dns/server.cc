@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "cmd/sottod/dns/udp_queries.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto::dns {
 namespace {

@@ -12,7 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/sottod/dns/responder.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto::dns {
 

@@ -9,8 +9,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/state/lookup_rule.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto::dns {
 namespace {

@@ -22,7 +22,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto::dns {
 

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "cmd/sottod/dns/responder.h"
-#include "gossip/node.h"
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
+#include "sotto/node.h"
 
 namespace sotto::dns {
 

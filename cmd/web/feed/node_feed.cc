@@ -11,11 +11,11 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/web/feed/reach_summary.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/thread_name.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/api/client/older_daemons.h"
 #include "gossip/server/api/client/told_events.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

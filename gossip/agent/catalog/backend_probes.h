@@ -16,10 +16,10 @@
 
 #include "gossip/agent/catalog/port_probes.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/base/worker_pool.h"
-#include "gossip/state/service.h"
+#include "sotto/member.h"
+#include "sotto/service.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "gossip/agent/background_file.h"
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
 
 namespace sotto {
 

@@ -12,8 +12,8 @@
 #include <set>
 
 #include "gossip/base/descriptor.h"
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

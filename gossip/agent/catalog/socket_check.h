@@ -18,9 +18,9 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
-#include "gossip/state/service.h"
+#include "sotto/member.h"
+#include "sotto/service.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

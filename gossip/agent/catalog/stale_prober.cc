@@ -12,8 +12,8 @@
 #include "gossip/agent/findings/services.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/state/lookup_rule.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

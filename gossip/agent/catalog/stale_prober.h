@@ -17,10 +17,10 @@
 #include "gossip/agent/catalog/backend_probes.h"
 #include "gossip/agent/catalog/last_served_file.h"
 #include "gossip/agent/catalog/stale_policy.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/reconciler.h"
-#include "gossip/node.h"
+#include "sotto/health_note.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -6,12 +6,12 @@
 
 #include "crypto/pki/authority.h"
 #include "crypto/pki/ca_rotation.h"
-#include "crypto/pki/eviction.h"
 #include "crypto/pki/succession.h"
 #include "gossip/agent/certs/issuer_list.h"
 #include "gossip/agent/hosts/host_verdicts.pb.h"
 #include "gossip/node/member_limits.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
+#include "sotto/eviction.h"
 
 namespace sotto {
 namespace {

@@ -14,12 +14,12 @@
 #include "gossip/agent/hosts/member_support.h"
 #include "gossip/agent/settings.h"
 #include "gossip/base/bytes.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
-#include "gossip/protocol/event.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

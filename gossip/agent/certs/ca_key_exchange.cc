@@ -12,10 +12,10 @@
 #include "gossip/agent/certs/issuer_announcement.h"
 #include "gossip/agent/certs/replica_certificate.h"
 #include "gossip/agent/certs/staged_ca.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

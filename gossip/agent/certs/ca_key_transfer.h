@@ -16,7 +16,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/kek/secret_transfer.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

@@ -8,7 +8,7 @@
 #include "crypto/pki/ca_rotation.h"
 #include "gossip/agent/findings/certificates.h"
 #include "gossip/agent/keys/unmet.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

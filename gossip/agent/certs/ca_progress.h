@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/certs/ca_admin.h"
-#include "gossip/agent/health_note.h"
+#include "sotto/certificate.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

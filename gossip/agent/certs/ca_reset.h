@@ -10,9 +10,9 @@
 
 #include "absl/status/status.h"
 #include "crypto/pki/authority.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/certs/staged_ca.h"
+#include "sotto/agent_config.h"
 
 namespace sotto {
 

@@ -14,10 +14,10 @@
 #include "gossip/agent/certs/evicted_file.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/certs/issuer_list.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
-#include "gossip/protocol/event.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

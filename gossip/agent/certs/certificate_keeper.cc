@@ -11,9 +11,9 @@
 #include "gossip/agent/certs/evicted_file.h"
 #include "gossip/agent/certs/renewal_rules.h"
 #include "gossip/agent/certs/renewed_pair.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -17,11 +17,11 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/log.h"
 #include "gossip/base/mutex.h"
-#include "gossip/certificate_courier.h"
+#include "sotto/certificate.h"
+#include "sotto/certificate_courier.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/validity.h"
 #include "gossip/agent/certs/tls_files.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

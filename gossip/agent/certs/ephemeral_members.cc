@@ -5,7 +5,7 @@
 #include "crypto/pki/authority.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/agent/certs/issuer_list.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
 
 namespace sotto {
 

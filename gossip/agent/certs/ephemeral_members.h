@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -1,5 +1,5 @@
 // The file `evicted` in the state directory, which stores the cluster record
-// (crypto/pki/cluster_record.h). Release 0.1.1 wrote the same file without a header and a
+// (sotto/cluster_record.h). Release 0.1.1 wrote the same file without a header and a
 // checksum.
 //
 // Threads: stateless functions that block on the disk.

@@ -16,10 +16,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
-#include "crypto/secret_bytes.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/descriptor.h"
+#include "sotto/certificate.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 
@@ -99,7 +99,7 @@ class Issuer {
                                        int64_t now_unix_s = UnixSeconds()) const;
 
   // The line that throws this member out, who was let in no later than `admitted_ms`, whatever this
-  // host's clock says (crypto/pki/eviction.h). Codes of SignEviction.
+  // host's clock says (sotto/eviction.h). Codes of SignEviction.
   absl::StatusOr<std::string> Evict(const CertificateIdentity& member, int64_t admitted_ms,
                                     int64_t now_unix_ms = UnixMillis()) const;
 

@@ -10,8 +10,8 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
-#include "crypto/pki/cluster_record.h"
+#include "sotto/certificate.h"
+#include "sotto/cluster_record.h"
 
 namespace sotto {
 

@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/certs/issuer_files.h"
 #include "gossip/agent/certs/issuer_list.h"
-#include "gossip/agent/health_note.h"
-#include "gossip/base/member.h"
-#include "gossip/protocol/event.h"
+#include "sotto/certificate.h"
+#include "sotto/event.h"
+#include "sotto/health_note.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/pki/certificate.h"
-#include "crypto/pki/cluster_record.h"
+#include "sotto/certificate.h"
+#include "sotto/cluster_record.h"
 
 namespace sotto {
 

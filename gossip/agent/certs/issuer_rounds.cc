@@ -8,15 +8,15 @@
 
 #include "absl/strings/str_join.h"
 #include "crypto/pki/ca_rotation.h"
-#include "crypto/pki/eviction.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/vouching.h"
 #include "gossip/agent/certs/renewal_rules.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
+#include "sotto/coded_error.h"
+#include "sotto/eviction.h"
 
 namespace sotto {
 namespace {

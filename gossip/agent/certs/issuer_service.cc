@@ -16,10 +16,10 @@
 #include "gossip/agent/events/change_report.h"
 #include "gossip/agent/findings/certificates.h"
 #include "gossip/agent/findings/host.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

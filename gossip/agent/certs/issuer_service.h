@@ -20,8 +20,8 @@
 #include "gossip/agent/certs/issuer_rounds.h"
 #include "gossip/agent/certs/member_certificate.h"
 #include "gossip/agent/certs/watched_certificates.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/base/mutex.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

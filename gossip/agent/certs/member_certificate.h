@@ -6,8 +6,8 @@
 #include <string>
 
 #include "gossip/agent/certs/certificate_summary.h"
-#include "gossip/base/member.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

@@ -4,7 +4,7 @@
 
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/validity.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

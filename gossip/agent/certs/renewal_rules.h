@@ -9,7 +9,7 @@
 #include <cstdint>
 
 #include "absl/status/status.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"

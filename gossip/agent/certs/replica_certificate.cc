@@ -3,13 +3,13 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/succession.h"
 #include "gossip/agent/certs/tls_files.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/secret_source.h"

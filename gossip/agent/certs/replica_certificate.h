@@ -13,7 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "gossip/agent/agent_config.h"
+#include "sotto/agent_config.h"
 
 namespace sotto {
 

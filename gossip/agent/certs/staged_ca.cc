@@ -8,8 +8,8 @@
 
 #include "crypto/pki/succession.h"
 #include "gossip/agent/certs/issuer.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/base/mutex.h"
-#include "gossip/base/time.h"
+#include "sotto/health_note.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "absl/strings/str_replace.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/pem_text.h"
 #include "gossip/agent/certs/effective_ca.h"
@@ -18,9 +17,10 @@
 #include "gossip/agent/settings.h"
 #include "gossip/agent/state_loss.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_info.h"
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"

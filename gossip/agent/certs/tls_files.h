@@ -13,9 +13,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/wiped_text.h"
-#include "gossip/agent/agent_config.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/node/tls_material.h"
+#include "sotto/agent_config.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -5,15 +5,15 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/kept_revocations.h"
 #include "gossip/agent/certs/replica_certificate.h"
 #include "gossip/agent/findings/certificates.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/trust_manager.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

@@ -14,12 +14,12 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/certs/certificate_keeper.h"
 #include "gossip/agent/certs/certificate_summary.h"
 #include "gossip/agent/certs/tls_files.h"
 #include "gossip/base/mutex.h"
+#include "sotto/agent_config.h"
 
 namespace sotto {
 

@@ -1,9 +1,9 @@
 #include "gossip/agent/certs/tls_watch.h"
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_record.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

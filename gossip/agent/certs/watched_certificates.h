@@ -12,9 +12,9 @@
 #include <map>
 #include <string>
 
-#include "crypto/pki/certificate.h"
 #include "gossip/base/mutex.h"
-#include "gossip/protocol/set_hash.h"
+#include "sotto/certificate.h"
+#include "sotto/set_hash.h"
 
 namespace sotto {
 

@@ -15,8 +15,8 @@
 #include "gossip/agent/findings/costs.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

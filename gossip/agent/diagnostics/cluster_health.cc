@@ -12,7 +12,7 @@
 #include "gossip/agent/hosts/member_list.h"
 #include "gossip/agent/hosts/member_support.h"
 #include "gossip/agent/lease/vip_survey.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

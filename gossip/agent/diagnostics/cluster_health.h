@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "gossip/agent/agent_status.h"
-#include "gossip/agent/health_note.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "gossip/agent/findings/setup_advice.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/findings/host.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/pending_writes.h"
 

@@ -13,9 +13,9 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/agent_env.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/reconciler.h"
 #include "gossip/base/mutex.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

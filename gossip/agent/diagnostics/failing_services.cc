@@ -7,8 +7,8 @@
 #include "absl/strings/str_join.h"
 #include "gossip/agent/findings/services.h"
 #include "gossip/agent/keys/unmet.h"
-#include "gossip/base/member.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
+#include "sotto/member.h"
 
 namespace sotto {
 namespace {

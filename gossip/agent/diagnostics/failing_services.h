@@ -10,8 +10,8 @@
 #include <mutex>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -12,7 +12,7 @@
 #include "gossip/agent/findings/finding_kinds.h"
 #include "gossip/agent/findings/network.h"
 #include "gossip/agent/findings/setup_advice.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 #include "store/tables/local_server.h"
 
 namespace sotto {

@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_join.h"
 #include "gossip/agent/findings/finding_kinds.h"
-#include "gossip/base/error_codes.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/error_codes.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 namespace {

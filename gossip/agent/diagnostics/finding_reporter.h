@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
-#include "gossip/base/log.h"
-#include "gossip/base/time.h"
+#include "sotto/health_note.h"
+#include "sotto/log.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -24,11 +24,11 @@
 #include "gossip/agent/findings/setup_advice.h"
 #include "gossip/agent/hosts/member_list.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/socket_address.h"
-#include "gossip/protocol/event.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "gossip/agent/agent_status.h"
-#include "gossip/agent/health_note.h"
-#include "gossip/node.h"
+#include "sotto/health_note.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

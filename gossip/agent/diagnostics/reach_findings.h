@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/reach.h"
-#include "gossip/protocol/said.h"
+#include "sotto/event.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

@@ -13,11 +13,11 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node/ask_and_wait.h"
-#include "gossip/protocol/said.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

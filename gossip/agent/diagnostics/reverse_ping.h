@@ -11,7 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "gossip/agent/agent_queries.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

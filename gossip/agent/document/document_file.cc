@@ -5,8 +5,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/state/state_update.h"
+#include "sotto/coded_error.h"
+#include "sotto/state_update.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

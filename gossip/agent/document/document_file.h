@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/state_loss.h"
-#include "gossip/base/log.h"
-#include "gossip/protocol/state/document.h"
+#include "sotto/document.h"
+#include "sotto/health_note.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

@@ -9,7 +9,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/admission_entries.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/removal.h"
@@ -20,11 +19,12 @@
 #include "gossip/agent/enroll/invitations.h"
 #include "gossip/agent/enroll/invite.pb.h"
 #include "gossip/agent/enroll/replacement.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/events/send_budget.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

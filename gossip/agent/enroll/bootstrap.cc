@@ -25,9 +25,7 @@
 #include "crypto/sha256.h"
 #include "gossip/agent/enroll/invite.pb.h"
 #include "gossip/agent/enroll/join_exchange_internal.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/guest.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/start_thread.h"
@@ -35,6 +33,8 @@
 #include "gossip/base/worker_pool.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/network/udp_transport.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -15,7 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "gossip/agent/enroll/preshared_token.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

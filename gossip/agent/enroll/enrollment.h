@@ -7,7 +7,7 @@
 #define SOTTO_GOSSIP_AGENT_ENROLL_ENROLLMENT_H_
 
 #include "absl/status/status.h"
-#include "gossip/agent/agent.h"
+#include "sotto/agent.h"
 
 namespace sotto {
 

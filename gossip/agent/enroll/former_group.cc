@@ -8,8 +8,8 @@
 #include "crypto/pki/limited_groups.h"
 #include "gossip/agent/certs/issuer_list.h"
 #include "gossip/agent/enroll/name_reuse.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

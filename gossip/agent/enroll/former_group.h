@@ -11,8 +11,8 @@
 
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/cluster_record.h"
-#include "gossip/agent/enroll/invite_params.h"
+#include "sotto/cluster_record.h"
+#include "sotto/invite_params.h"
 
 namespace sotto {
 

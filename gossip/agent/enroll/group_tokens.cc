@@ -17,9 +17,9 @@
 #include "gossip/agent/certs/issuer_list.h"
 #include "gossip/agent/enroll/invite.pb.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -12,11 +12,11 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/enroll/invitations.h"
 #include "gossip/agent/enroll/preshared_token.h"
 #include "gossip/agent/enroll/token.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

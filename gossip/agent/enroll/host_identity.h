@@ -12,8 +12,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/wiped_text.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/enroll/join_client.h"
+#include "sotto/agent_config.h"
 
 namespace sotto {
 

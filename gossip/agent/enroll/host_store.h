@@ -6,8 +6,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/enroll/join_client.h"
+#include "sotto/agent_config.h"
 
 namespace sotto {
 

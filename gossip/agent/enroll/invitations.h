@@ -17,10 +17,10 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/cluster_record.h"
-#include "gossip/agent/enroll/invite_params.h"
 #include "gossip/agent/enroll/token.h"
 #include "gossip/base/mutex.h"
+#include "sotto/cluster_record.h"
+#include "sotto/invite_params.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

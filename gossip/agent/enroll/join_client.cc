@@ -8,19 +8,19 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/guest_channel.h"
 #include "crypto/pki/validity.h"
 #include "gossip/agent/enroll/invite.pb.h"
 #include "gossip/agent/enroll/join_exchange_internal.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

@@ -12,7 +12,7 @@
 #include "absl/status/statusor.h"
 #include "gossip/agent/enroll/cluster_gift.h"
 #include "gossip/agent/enroll/token.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 
@@ -20,7 +20,7 @@ struct Joined {
   std::string cluster;
   std::string certificate_pem;
   std::string authority_pem, revoked_pem;  // the trusted CAs, and the revocation list if any
-  std::string evicted;                     // the cluster record (crypto/pki/cluster_record.h)
+  std::string evicted;                     // the cluster record (sotto/cluster_record.h)
   std::vector<std::string> contacts;
   std::vector<std::string> contact_names;  // in the same order
   bool is_check = false;            // the token was not used: no certificate, contacts or secrets

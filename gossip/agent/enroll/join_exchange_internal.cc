@@ -17,8 +17,6 @@
 #include "crypto/pki/certificate_request.h"
 #include "crypto/wiped_text.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/host_lookup.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
@@ -26,6 +24,8 @@
 #include "gossip/network/system_limits.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto::internal {
 namespace {

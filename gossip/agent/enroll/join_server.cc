@@ -12,12 +12,12 @@
 #include "gossip/agent/enroll/invite.pb.h"
 #include "gossip/agent/enroll/join_exchange_internal.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/base/member.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/member.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

@@ -13,9 +13,9 @@
 
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "gossip/base/log.h"
 #include "gossip/base/mutex.h"
 #include "gossip/base/worker_pool.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

@@ -4,12 +4,12 @@
 #include <set>
 #include <utility>
 
-#include "crypto/pki/eviction.h"
 #include "crypto/pki/succession.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/enroll/last_admission.pb.h"
 #include "gossip/base/bytes.h"
 #include "gossip/node/member_limits.h"
+#include "sotto/eviction.h"
 
 namespace sotto {
 namespace {

@@ -9,10 +9,10 @@
 #include <string>
 #include <string_view>
 
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/enroll/invitations.h"
 #include "gossip/agent/hosts/roster.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/authority.h"
 #include "crypto/sha256.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -14,9 +14,9 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/enroll/invitations.h"
-#include "gossip/node.h"
+#include "sotto/certificate.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

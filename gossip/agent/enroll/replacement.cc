@@ -8,11 +8,11 @@
 #include "crypto/pki/admission_entries.h"
 #include "gossip/agent/certs/evicted_file.h"
 #include "gossip/agent/enroll/name_reuse.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/node/spread_record.h"
-#include "gossip/protocol/said.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

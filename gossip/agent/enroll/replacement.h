@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/certs/issuer.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

@@ -12,10 +12,10 @@
 #include "absl/strings/str_replace.h"
 #include "crypto/sha256.h"
 #include "crypto/wiped_text.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/file_text.h"
 #include "gossip/base/text.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

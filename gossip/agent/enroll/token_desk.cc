@@ -19,11 +19,11 @@
 #include "gossip/agent/enroll/preshared_token.h"
 #include "gossip/agent/enroll/replacement.h"
 #include "gossip/agent/enroll/revocation_dating.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/file_info.h"
 
 namespace sotto {

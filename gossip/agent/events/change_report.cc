@@ -3,7 +3,7 @@
 #include <chrono>
 
 #include "gossip/base/escape.h"
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

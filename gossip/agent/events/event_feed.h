@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -7,15 +7,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/findings/host.h"
 #include "gossip/agent/findings/network.h"
 #include "gossip/agent/keys/scheduling/key_scheduler.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_record.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/reply_wait.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 #include "store/files/state_directory.h"
 #include "store/sql/database.h"
 

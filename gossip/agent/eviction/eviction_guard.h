@@ -16,9 +16,9 @@
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/enroll/token_desk.h"
 #include "gossip/agent/eviction/self_eviction.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/reconciler.h"
 #include "gossip/base/mutex.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -9,19 +9,19 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/admission_entries.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/certs/issuer_list.h"
 #include "gossip/agent/enroll/revocation_dating.h"
 #include "gossip/agent/eviction/token_revocation.h"
 #include "gossip/agent/hosts/member_support.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/events/send_budget.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -13,10 +13,10 @@
 
 #include "absl/status/statusor.h"
 #include "gossip/agent/agent_env.h"
-#include "gossip/agent/eviction/evict_order.h"
 #include "gossip/agent/eviction/eviction_guard.h"
 #include "gossip/agent/hosts/known_hosts.h"
 #include "gossip/agent/keys/key_reconciler.h"
+#include "sotto/evict_order.h"
 
 namespace sotto {
 

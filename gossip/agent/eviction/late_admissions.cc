@@ -11,8 +11,8 @@
 #include "gossip/agent/enroll/revocation_dating.h"
 #include "gossip/agent/events/change_report.h"
 #include "gossip/agent/findings/daemon.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

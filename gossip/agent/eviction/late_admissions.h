@@ -17,8 +17,8 @@
 #include "absl/status/statusor.h"
 #include "gossip/agent/certs/cert_context.h"
 #include "gossip/agent/eviction/evictor.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/base/mutex.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -8,7 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "crypto/pki/eviction.h"
-#include "gossip/node.h"
+#include "sotto/eviction.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "absl/strings/str_join.h"
-#include "crypto/pki/certificate.h"
-#include "crypto/pki/eviction.h"
+#include "sotto/certificate.h"
+#include "sotto/eviction.h"
 #include "store/tables/order_rows.h"
 
 namespace sotto {

@@ -11,8 +11,8 @@
 #include "absl/strings/str_split.h"
 #include "crypto/pki/admission_entries.h"
 #include "gossip/agent/enroll/last_admission.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/protocol/event.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -6,7 +6,7 @@
 #include "gossip/agent/findings/finding_case.h"
 #include "gossip/agent/findings/locks.h"
 #include "gossip/agent/findings/services.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::findings {
 

@@ -3,7 +3,7 @@
 #define SOTTO_GOSSIP_AGENT_FINDINGS_DAEMON_H_
 
 #include "gossip/agent/findings/finding_case.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::findings {
 

@@ -14,7 +14,7 @@
 
 #include "absl/strings/substitute.h"
 #include "gossip/agent/findings/finding_kinds.h"
-#include "gossip/agent/health_note.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

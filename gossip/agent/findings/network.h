@@ -5,7 +5,7 @@
 #include <string>
 
 #include "gossip/agent/findings/finding_case.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::findings {
 

@@ -15,8 +15,8 @@
 #include "gossip/agent/enroll/replacement.h"
 #include "gossip/agent/events/change_report.h"
 #include "gossip/agent/findings/daemon.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

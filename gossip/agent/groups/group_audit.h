@@ -14,8 +14,8 @@
 #include "gossip/agent/certs/cert_context.h"
 #include "gossip/agent/enroll/token_desk.h"
 #include "gossip/agent/findings/finding_case.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/base/mutex.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -16,9 +16,9 @@
 #include "gossip/agent/events/change_report.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/hosts/member_support.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

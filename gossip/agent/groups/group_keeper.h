@@ -14,8 +14,8 @@
 #include "gossip/agent/certs/cert_context.h"
 #include "gossip/agent/enroll/token_desk.h"
 #include "gossip/agent/groups/rule_change.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/hosts/roster.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -12,9 +12,9 @@
 #include "gossip/agent/enroll/preshared_token.h"
 #include "gossip/agent/enroll/replacement.h"
 #include "gossip/agent/findings/daemon.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/protocol/event.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -15,10 +15,10 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/certs/cert_context.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/reconciler.h"
 #include "gossip/base/mutex.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -6,9 +6,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/enroll/preshared_token.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
-#include "gossip/base/member.h"
+#include "sotto/coded_error.h"
+#include "sotto/member.h"
 
 namespace sotto {
 namespace {

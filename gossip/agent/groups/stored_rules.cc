@@ -8,9 +8,9 @@
 #include "gossip/agent/certs/evicted_file.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/certs/tls_files.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 

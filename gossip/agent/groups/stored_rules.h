@@ -12,8 +12,8 @@
 
 #include "absl/status/statusor.h"
 #include "crypto/pki/authority.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/agent_env.h"
+#include "sotto/agent_config.h"
 
 namespace sotto {
 

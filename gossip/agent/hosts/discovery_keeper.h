@@ -29,9 +29,9 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/hosts/unmet_replicas.h"
-#include "gossip/base/log.h"
-#include "gossip/base/member.h"
-#include "gossip/node.h"
+#include "sotto/log.h"
+#include "sotto/member.h"
+#include "sotto/node.h"
 #include "store/discovery.h"
 #include "store/sql/database.h"
 

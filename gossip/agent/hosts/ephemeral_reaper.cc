@@ -6,10 +6,10 @@
 
 #include "gossip/agent/enroll/group_tokens.h"
 #include "gossip/agent/enroll/name_reuse.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/member_limits.h"
-#include "gossip/protocol/event.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -9,10 +9,10 @@
 #include "absl/strings/str_join.h"
 #include "gossip/agent/hosts/discovery_keeper.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_record.h"
-#include "gossip/node.h"
 #include "gossip/node/contacts.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/node.h"
 
 namespace sotto {
 namespace {

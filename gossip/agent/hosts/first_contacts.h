@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/agent/agent_config.h"
-#include "gossip/base/log.h"
+#include "sotto/agent_config.h"
+#include "sotto/log.h"
 #include "store/files/peer_book.h"
 #include "store/sql/database.h"
 

@@ -11,7 +11,7 @@
 #include "gossip/agent/hosts/roster_inputs.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/member_limits.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -26,10 +26,10 @@
 #include <vector>
 
 #include "gossip/agent/agent_env.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/reconciler.h"
 #include "gossip/base/mutex.h"
+#include "sotto/health_note.h"
 #include "store/files/peer_book.h"
 
 namespace sotto {

@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
-#include "gossip/node.h"
-#include "gossip/protocol/event.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/event.h"
+#include "sotto/health_note.h"
+#include "sotto/node.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

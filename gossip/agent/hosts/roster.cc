@@ -10,9 +10,9 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "gossip/agent/hosts/name_cursor.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/protocol/event.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/event.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

@@ -26,8 +26,8 @@
 
 #include "absl/status/status.h"
 #include "crypto/pki/admission_entries.h"
-#include "gossip/node.h"
-#include "gossip/protocol/options.h"
+#include "sotto/node.h"
+#include "sotto/options.h"
 
 namespace sotto {
 

@@ -7,9 +7,9 @@
 #include <functional>
 #include <vector>
 
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/hosts/roster.h"
+#include "sotto/agent_config.h"
 #include "store/files/peer_book.h"
 
 namespace sotto {

@@ -14,10 +14,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/keyring.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/keys/unmet.h"
-#include "gossip/base/member.h"
+#include "sotto/health_note.h"
+#include "sotto/keyring.h"
+#include "sotto/member.h"
 #include "store/tables/key_rows.h"
 
 namespace sotto {

@@ -9,7 +9,7 @@
 
 #include "gossip/agent/hosts/name_cursor.h"
 #include "gossip/agent/hosts/roster_inputs.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "gossip/agent/findings/database.h"
 #include "gossip/agent/findings/keys.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -6,8 +6,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/keys/key_reconciler.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

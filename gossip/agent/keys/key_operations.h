@@ -13,7 +13,7 @@
 #include "gossip/agent/keys/key_admin.h"
 #include "gossip/agent/keys/key_reconciler.h"
 #include "gossip/base/mutex.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

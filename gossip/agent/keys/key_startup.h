@@ -10,11 +10,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/keys/key_options.h"
 #include "gossip/agent/keys/keyring/key_cache_keeper.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
-#include "gossip/base/log.h"
+#include "sotto/agent_config.h"
+#include "sotto/log.h"
 #include "store/files/node_state.h"
 #include "store/files/peer_book.h"
 #include "store/sql/database.h"

@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/coded_error.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 

@@ -4,7 +4,7 @@
 
 #include <ctime>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -8,13 +8,13 @@
 
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/hosts/roster.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/mutex.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
-#include "gossip/node.h"
 #include "gossip/protocol/lease/row_machine.h"
 #include "gossip/wire/lease_codec.h"
+#include "sotto/coded_error.h"
+#include "sotto/node.h"
 #include "store/tables/lease_rows.h"
 #include "store/tables/server_watch.h"
 

@@ -20,11 +20,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/lease/lock_statistics.h"
-#include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/lease/lease_driver.h"
+#include "sotto/health_note.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

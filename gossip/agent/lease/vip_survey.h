@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

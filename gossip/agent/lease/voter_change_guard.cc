@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <chrono>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/tables/lease_rows.h"
 
 namespace sotto {

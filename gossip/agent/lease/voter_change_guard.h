@@ -10,9 +10,9 @@
 #include <string>
 #include <utility>
 
-#include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/lease/lease_driver.h"
+#include "sotto/log.h"
 #include "store/sql/database.h"
 
 namespace sotto {

@@ -12,7 +12,7 @@
 #include "gossip/node/node_callbacks.h"
 #include "gossip/protocol/action.h"
 #include "gossip/state/state_board.h"
-#include "gossip/state/state_watch.h"
+#include "sotto/state_watch.h"
 
 namespace sotto {
 

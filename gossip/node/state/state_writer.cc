@@ -4,10 +4,10 @@
 #include <string>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_context.h"
-#include "gossip/state/service.h"
+#include "sotto/coded_error.h"
+#include "sotto/service.h"
 
 namespace sotto {
 namespace {

@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/state/state_update.h"
+#include "sotto/state_update.h"
 
 namespace sotto {
 

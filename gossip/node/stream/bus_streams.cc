@@ -10,13 +10,13 @@
 #include <vector>
 
 #include "crypto/pki/limited_groups.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/pipelined_channel.h"
 #include "gossip/node/app_events.h"
 #include "gossip/node/joiner.h"
 #include "gossip/node/stream/conversation.h"
 #include "gossip/wire/bus_codec.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

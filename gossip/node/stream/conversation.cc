@@ -15,13 +15,13 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/segment_watch.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
 #include "gossip/protocol/reply_wait.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

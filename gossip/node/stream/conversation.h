@@ -22,17 +22,17 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/keyring.h"
 #include "crypto/pki/tls_context.h"
-#include "gossip/base/log.h"
 #include "gossip/network/stream_channel.h"
-#include "gossip/node.h"
 #include "gossip/node/stream/record_exchange.h"
 #include "gossip/node/stream/session_parts.h"
 #include "gossip/protocol/protocol.h"
 #include "gossip/protocol/protocol_values.h"
 #include "gossip/wire/statement_cache.h"
 #include "gossip/wire/wire.h"
+#include "sotto/keyring.h"
+#include "sotto/log.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

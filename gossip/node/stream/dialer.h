@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/action.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -14,8 +14,8 @@
 #include <map>
 #include <memory>
 
-#include "gossip/base/member.h"
 #include "gossip/node/stream/conversation.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

@@ -14,10 +14,10 @@
 #include <string>
 
 #include "gossip/bus/message_receivers.h"
-#include "gossip/node.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/protocol/bus/frames.h"
 #include "gossip/wire/wire.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -10,8 +10,8 @@
 #include <optional>
 #include <string>
 
-#include "crypto/pki/cluster_record.h"
 #include "gossip/wire/wire.h"
+#include "sotto/cluster_record.h"
 
 namespace sotto {
 

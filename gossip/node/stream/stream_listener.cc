@@ -12,11 +12,11 @@
 #include <chrono>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/guest.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
 #include "gossip/node/stream/sync_session.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -11,11 +11,11 @@
 #include <functional>
 #include <memory>
 
-#include "gossip/node.h"
 #include "gossip/node/stream/bus_streams.h"
 #include "gossip/node/stream/query_streams.h"
 #include "gossip/node/stream/session_parts.h"
 #include "gossip/node/stream/stream_admission.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -12,12 +12,12 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/node/joiner.h"
 #include "gossip/node/stream/dialer.h"
 #include "gossip/node/stream/sync_session.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 

@@ -15,12 +15,12 @@
 
 #include "absl/status/statusor.h"
 #include "gossip/base/host_lookup.h"
-#include "gossip/base/member.h"
 #include "gossip/node/joiner.h"
 #include "gossip/node/stream/conversation.h"
 #include "gossip/node/stream/kept_streams.h"
 #include "gossip/node/stream/session_parts.h"
 #include "gossip/protocol/action.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

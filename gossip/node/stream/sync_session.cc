@@ -10,12 +10,12 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/node/joiner.h"
 #include "gossip/node/stream/sync_events.h"
 #include "gossip/node/stream/sync_state.h"
 #include "gossip/node/stream/sync_tables.h"
 #include "gossip/wire/wire.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -16,8 +16,8 @@
 #include <variant>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/bus/bus_limits.h"
+#include "sotto/bus_limits.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

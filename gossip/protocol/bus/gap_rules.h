@@ -12,13 +12,13 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/bus/peer.h"
 #include "gossip/protocol/bus/subscriber_queue.h"
 #include "gossip/protocol/bus/subscriptions.h"
-#include "gossip/protocol/bus/topic.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/standing.h"
+#include "sotto/standing.h"
+#include "sotto/time.h"
+#include "sotto/topic.h"
 
 namespace sotto::bus {
 

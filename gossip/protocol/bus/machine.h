@@ -21,8 +21,6 @@
 #include <variant>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
 #include "gossip/protocol/bus/gap_rules.h"
 #include "gossip/protocol/bus/peer.h"
@@ -30,6 +28,8 @@
 #include "gossip/protocol/bus/start_phase.h"
 #include "gossip/protocol/bus/subscriber_queue.h"
 #include "gossip/protocol/bus/subscriptions.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

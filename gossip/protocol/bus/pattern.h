@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/protocol/bus/topic.h"
+#include "sotto/topic.h"
 
 namespace sotto::bus {
 

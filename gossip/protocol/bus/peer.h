@@ -14,12 +14,12 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
 #include "gossip/protocol/bus/send_queue.h"
 #include "gossip/protocol/bus/topic_log.h"
 #include "gossip/protocol/bus/waits.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

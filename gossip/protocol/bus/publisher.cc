@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "gossip/protocol/bus/topic.h"
+#include "sotto/topic.h"
 
 namespace sotto::bus {
 namespace {

@@ -13,10 +13,10 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
 #include "gossip/protocol/bus/pattern.h"
 #include "gossip/protocol/bus/peer.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

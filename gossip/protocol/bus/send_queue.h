@@ -10,8 +10,8 @@
 #include <map>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

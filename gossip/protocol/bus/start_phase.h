@@ -12,9 +12,9 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
 #include "gossip/protocol/bus/topic_log.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

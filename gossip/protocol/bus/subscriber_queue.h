@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "gossip/protocol/bus/frames.h"
-#include "gossip/protocol/bus/topic.h"
+#include "sotto/topic.h"
 
 namespace sotto::bus {
 

@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
 #include "gossip/protocol/bus/pattern.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

@@ -1,4 +1,4 @@
-#include "gossip/protocol/bus/topic.h"
+#include "sotto/topic.h"
 
 #include <algorithm>
 #include <array>

@@ -14,8 +14,8 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

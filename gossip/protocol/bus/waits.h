@@ -3,8 +3,8 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_BUS_WAITS_H_
 #define SOTTO_GOSSIP_PROTOCOL_BUS_WAITS_H_
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/reply_wait.h"
+#include "sotto/time.h"
 
 namespace sotto::bus {
 

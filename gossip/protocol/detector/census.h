@@ -12,7 +12,7 @@
 #include <set>
 #include <vector>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

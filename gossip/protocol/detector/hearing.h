@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/standing.h"
+#include "sotto/standing.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

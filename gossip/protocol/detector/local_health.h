@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

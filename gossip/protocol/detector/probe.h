@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

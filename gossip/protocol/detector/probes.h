@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/detector/probe.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -9,7 +9,7 @@
 #include <set>
 #include <utility>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -18,7 +18,7 @@
 #include <string_view>
 
 #include "gossip/base/rate_limit.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

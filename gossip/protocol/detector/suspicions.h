@@ -15,12 +15,12 @@
 #include <string_view>
 #include <utility>
 
-#include "gossip/protocol/case_book.h"
 #include "gossip/protocol/context.h"
 #include "gossip/protocol/detector/health_monitor.h"
 #include "gossip/protocol/detector/signer_record.h"
 #include "gossip/protocol/dissemination/disseminator.h"
 #include "gossip/protocol/membership/membership.h"
+#include "sotto/case_book.h"
 
 namespace sotto {
 

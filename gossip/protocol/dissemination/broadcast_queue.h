@@ -26,8 +26,8 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

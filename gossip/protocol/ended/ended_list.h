@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/messages.h"
+#include "sotto/member.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -10,8 +10,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -16,7 +16,7 @@
 #include <optional>
 #include <utility>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

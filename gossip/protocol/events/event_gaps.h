@@ -13,8 +13,8 @@
 #include <string>
 #include <utility>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/events/event_store.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

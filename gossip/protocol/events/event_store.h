@@ -19,9 +19,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/protocol/statement_ids.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

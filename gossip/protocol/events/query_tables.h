@@ -18,9 +18,9 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/events/send_budget.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

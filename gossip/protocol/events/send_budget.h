@@ -8,7 +8,7 @@
 #include <string_view>
 #include <variant>
 
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

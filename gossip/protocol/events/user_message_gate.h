@@ -15,7 +15,7 @@
 #include "gossip/protocol/detector/signer_record.h"
 #include "gossip/protocol/events/send_budget.h"
 #include "gossip/protocol/membership/membership.h"
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

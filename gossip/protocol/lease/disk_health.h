@@ -4,7 +4,7 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_DISK_HEALTH_H_
 #define SOTTO_GOSSIP_PROTOCOL_LEASE_DISK_HEALTH_H_
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

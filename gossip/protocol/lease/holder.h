@@ -11,12 +11,12 @@
 #include <string>
 #include <utility>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/late_renewals.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/token_clock.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/lease/voter.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

@@ -16,8 +16,6 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/group_rule.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/holder.h"
 #include "gossip/protocol/lease/list_changer.h"
 #include "gossip/protocol/lease/monitor.h"
@@ -26,6 +24,8 @@
 #include "gossip/protocol/lease/token_clock.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/lease/voter.h"
+#include "sotto/group_rule.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

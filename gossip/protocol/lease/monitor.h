@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/lease/voter.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

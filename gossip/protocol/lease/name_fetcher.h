@@ -9,10 +9,10 @@
 #include <cstdint>
 #include <string>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/lease/voter.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

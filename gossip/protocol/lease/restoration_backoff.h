@@ -9,8 +9,8 @@
 #include <map>
 #include <string>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/values.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

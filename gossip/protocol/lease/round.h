@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/rng.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

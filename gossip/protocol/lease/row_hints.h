@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/row_values.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

@@ -17,13 +17,13 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/group_rule.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/row_hints.h"
 #include "gossip/protocol/lease/row_observer.h"
 #include "gossip/protocol/lease/row_values.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/rng.h"
+#include "sotto/group_rule.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/row_values.h"
 #include "gossip/protocol/lease/values.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

@@ -11,7 +11,7 @@
 #include <variant>
 #include <vector>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

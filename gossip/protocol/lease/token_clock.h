@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/values.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

@@ -12,12 +12,12 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/lease/disk_health.h"
 #include "gossip/protocol/lease/restoration_backoff.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/token_clock.h"
 #include "gossip/protocol/lease/values.h"
+#include "sotto/time.h"
 
 namespace sotto::lease {
 

@@ -13,13 +13,13 @@
 #include <string>
 #include <vector>
 
-#include "gossip/protocol/case_book.h"
 #include "gossip/protocol/context.h"
 #include "gossip/protocol/detector/health_monitor.h"
 #include "gossip/protocol/detector/signer_record.h"
 #include "gossip/protocol/dissemination/disseminator.h"
 #include "gossip/protocol/membership/membership.h"
 #include "gossip/protocol/sync/anti_entropy.h"
+#include "sotto/case_book.h"
 
 namespace sotto {
 

@@ -13,13 +13,13 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/base/member.h"
 #include "gossip/base/rate_limit.h"
-#include "gossip/base/time.h"
 #include "gossip/protocol/membership/on_demand.h"
 #include "gossip/protocol/membership/row.h"
 #include "gossip/protocol/membership/suspicion.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "gossip/base/boot_id_hash.h"
-#include "gossip/base/member.h"
 #include "gossip/protocol/membership/member_entry.h"
 #include "gossip/protocol/membership/row_index.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

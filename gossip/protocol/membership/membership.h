@@ -20,7 +20,7 @@
 
 #include "gossip/protocol/context.h"
 #include "gossip/protocol/membership/member_table.h"
-#include "gossip/protocol/set_hash.h"
+#include "sotto/set_hash.h"
 
 namespace sotto {
 

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/protocol/statement.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

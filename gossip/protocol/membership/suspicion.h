@@ -13,8 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/time.h"
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/state/document.h"
+#include "sotto/document.h"
 
 namespace sotto {
 

@@ -1,4 +1,4 @@
-#include "gossip/protocol/state/document.h"
+#include "sotto/document.h"
 
 #include <algorithm>
 

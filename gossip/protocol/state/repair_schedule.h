@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -12,8 +12,8 @@
 
 #include "gossip/protocol/membership/member_entry.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/state/document.h"
 #include "gossip/protocol/state/state_values.h"
+#include "sotto/document.h"
 
 namespace sotto {
 

@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "gossip/base/member.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

@@ -20,7 +20,7 @@
 #include <optional>
 #include <vector>
 
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

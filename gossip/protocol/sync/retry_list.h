@@ -15,9 +15,9 @@
 #include <string_view>
 #include <utility>
 
-#include "gossip/base/time.h"
 #include "gossip/protocol/rng.h"
-#include "gossip/protocol/statement.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
-#include "gossip/protocol/said.h"
 #include "gossip/server/config/handlers.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

@@ -18,18 +18,18 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/keyring.h"
 #include "gossip/agent/agent_status.h"
 #include "gossip/agent/cluster_admin.h"
-#include "gossip/base/time.h"
-#include "gossip/node.h"
-#include "gossip/protocol/case_book.h"
-#include "gossip/protocol/said.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/server/handlers/handler_runner.h"
 #include "gossip/server/services/process_reports.h"
 #include "gossip/server/services/service_summary.h"
 #include "gossip/server/services/state_access.h"
+#include "sotto/case_book.h"
+#include "sotto/keyring.h"
+#include "sotto/node.h"
+#include "sotto/said.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -17,9 +17,6 @@
 #include "gossip/agent/hosts/member_support.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/group_rule.h"
-#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/admin/api_json.h"
 #include "gossip/server/admin/api_keys_json.h"
@@ -36,6 +33,9 @@
 #include "gossip/server/services/service_json.h"
 #include "gossip/server/services/service_registry.h"
 #include "gossip/server/topics/watched_publishers.h"
+#include "sotto/coded_error.h"
+#include "sotto/group_rule.h"
+#include "sotto/member.h"
 
 namespace sotto {
 namespace {

@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node/ask_and_wait.h"
@@ -26,6 +25,7 @@
 #include "gossip/server/leases/lease_routes.h"
 #include "gossip/server/services/state_streams.h"
 #include "gossip/server/topics/topic_routes.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

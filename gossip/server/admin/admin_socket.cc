@@ -15,7 +15,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/socket_address.h"
@@ -23,6 +22,7 @@
 #include "gossip/server/config/admin_folder.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/config/service_user.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

@@ -10,7 +10,6 @@
 #include "gossip/agent/diagnostics/finding_list.h"
 #include "gossip/agent/diagnostics/reach_findings.h"
 #include "gossip/agent/enroll/token.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/text.h"
 #include "gossip/server/admin/health.h"
@@ -21,6 +20,7 @@
 #include "gossip/server/evidence_text.h"
 #include "gossip/server/program/version.h"
 #include "gossip/server/text.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

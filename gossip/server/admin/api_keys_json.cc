@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/protocol/event.h"
 #include "gossip/server/api/client/duration_text.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

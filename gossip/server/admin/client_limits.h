@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "gossip/protocol/bus/topic.h"
+#include "sotto/topic.h"
 
 namespace sotto {
 

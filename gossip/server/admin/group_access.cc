@@ -5,9 +5,9 @@
 #include <string_view>
 
 #include "gossip/agent/findings/services.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/server/services/service_registry.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -14,9 +14,9 @@
 #include "gossip/agent/diagnostics/member_health.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/findings/network.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/base/error_codes.h"
-#include "gossip/protocol/event.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/error_codes.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

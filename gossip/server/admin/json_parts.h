@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
-#include "gossip/base/time.h"
 #include "gossip/server/api/codec.h"
 #include "gossip/server/api/routes.h"
+#include "sotto/health_note.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -14,9 +14,9 @@
 #include "crypto/pki/validity.h"
 #include "gossip/agent/diagnostics/finding_list.h"
 #include "gossip/base/duration.h"
-#include "gossip/base/error_codes.h"
-#include "gossip/protocol/event.h"
 #include "gossip/server/admin/health.h"
+#include "sotto/error_codes.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

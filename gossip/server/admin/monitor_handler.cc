@@ -7,12 +7,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
 #include "gossip/server/admin/admin_routes.h"
 #include "gossip/server/admin/health.h"
 #include "gossip/server/admin/metrics.h"
 #include "gossip/server/admin/prometheus_targets.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

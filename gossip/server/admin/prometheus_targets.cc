@@ -6,11 +6,11 @@
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/admin/admin_routes.h"
 #include "gossip/server/api/request_parser.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

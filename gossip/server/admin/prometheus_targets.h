@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "gossip/server/http/http_handler.h"
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
 
 namespace sotto {
 

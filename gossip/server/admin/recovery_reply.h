@@ -8,7 +8,7 @@
 #include <memory>
 #include <string>
 
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 

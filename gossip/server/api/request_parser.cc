@@ -11,10 +11,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/url_text.h"
 #include "gossip/server/api/codec.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::api {
 namespace {

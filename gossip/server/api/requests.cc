@@ -1,9 +1,9 @@
 #include "gossip/server/api/requests.h"
 
 #include "gossip/agent/enroll/token.h"
-#include "gossip/base/member.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/server/api/describe_internal.h"
+#include "sotto/member.h"
+#include "sotto/statement.h"
 
 namespace sotto::api {
 namespace {

@@ -120,7 +120,7 @@ struct Note {
   static const Type& Describe();
 };
 
-// As HealthFinding in gossip/agent/health_note.h.
+// As HealthFinding in sotto/health_note.h.
 struct Finding {
   std::string code;
   std::string level;

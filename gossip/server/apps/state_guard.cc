@@ -7,13 +7,13 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/findings/daemon.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/nearly_full.h"
 #include "gossip/server/apps/users.h"
 #include "gossip/server/key_writers.pb.h"
 #include "gossip/state/last_run_key.h"
+#include "sotto/coded_error.h"
 #include "store/files/checked_file.h"
 
 namespace sotto {

@@ -14,10 +14,10 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/background_file.h"
-#include "gossip/agent/health_note.h"
-#include "gossip/node.h"
 #include "gossip/server/services/local_service.h"
-#include "gossip/state/state_update.h"
+#include "sotto/health_note.h"
+#include "sotto/node.h"
+#include "sotto/state_update.h"
 
 namespace sotto {
 

@@ -11,7 +11,7 @@
 #include <mutex>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

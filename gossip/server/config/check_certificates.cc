@@ -10,16 +10,16 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/member_pattern.h"
 #include "crypto/pki/validity.h"
 #include "crypto/pki/vouching.h"
 #include "gossip/agent/certs/tls_files.h"
 #include "gossip/agent/keys/database/cluster_identity.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 #include "store/files/secret_source.h"
 
 namespace sotto {

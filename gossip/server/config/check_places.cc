@@ -10,8 +10,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/url_text.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/network/udp_transport.h"
@@ -22,6 +20,8 @@
 #include "gossip/server/config/log_file.h"
 #include "gossip/server/config/service_user.h"
 #include "gossip/server/http/http_listener.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 

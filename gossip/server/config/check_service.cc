@@ -13,9 +13,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/server/config/check_places.h"
 #include "gossip/server/config/service_user.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -16,13 +16,13 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/agent/agent_config.h"
-#include "gossip/base/log.h"
-#include "gossip/base/time.h"
-#include "gossip/protocol/options.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/config/services/service_config.h"
+#include "sotto/agent_config.h"
+#include "sotto/log.h"
+#include "sotto/options.h"
+#include "sotto/statement.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

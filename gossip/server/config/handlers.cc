@@ -16,11 +16,11 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/protocol/said.h"
 #include "gossip/server/config/schema.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 #include "store/files/file_judge.h"
 #include "store/files/file_rules.h"
 

@@ -21,7 +21,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "gossip/agent/health_note.h"
 #include "gossip/server/http/web_tls.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

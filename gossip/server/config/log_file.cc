@@ -12,7 +12,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

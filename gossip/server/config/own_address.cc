@@ -11,14 +11,14 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/host_lookup.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/address_flags.h"
 #include "gossip/server/config/schema.h"
 #include "gossip/server/config/settings.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/base/member.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/config.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

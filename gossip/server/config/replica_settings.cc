@@ -10,7 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/secure_random.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 #include "store/files/node_state.h"
 #include "store/files/state_files.h"
 

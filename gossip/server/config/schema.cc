@@ -14,10 +14,10 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "crypto/frame/frame_codec.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
 #include "gossip/base/number.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/typed_path.h"
 
 namespace sotto {

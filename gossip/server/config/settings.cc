@@ -12,10 +12,10 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
 #include "gossip/server/config/services/service_toml.h"
 #include "gossip/server/config/toml_text.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/typed_path.h"
 

@@ -7,12 +7,12 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/admin/json_parts.h"
 #include "gossip/server/api/client/duration_text.h"
 #include "gossip/server/api/json_text.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

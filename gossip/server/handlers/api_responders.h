@@ -21,8 +21,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/node.h"
 #include "gossip/server/http/http_handler.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

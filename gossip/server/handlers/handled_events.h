@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "gossip/protocol/events/event_store.h"
-#include "gossip/protocol/said.h"
 #include "gossip/server/config/handlers.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

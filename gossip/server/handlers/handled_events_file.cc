@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_record.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

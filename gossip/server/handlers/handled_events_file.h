@@ -13,8 +13,8 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
+#include "sotto/log.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

@@ -15,10 +15,10 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/subprocess.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -10,13 +10,13 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/protocol/said.h"
 #include "gossip/server/handlers/handled_events_file.h"
 #include "gossip/server/handlers/handler_process.h"
 #include "gossip/server/handlers/handler_successors.h"
 #include "gossip/server/handlers/handler_worker.h"
 #include "gossip/server/text.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

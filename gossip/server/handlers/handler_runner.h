@@ -20,11 +20,11 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/log.h"
-#include "gossip/protocol/event.h"
-#include "gossip/protocol/statement.h"
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/handlers/handled_events.h"
+#include "sotto/event.h"
+#include "sotto/log.h"
+#include "sotto/statement.h"
 
 namespace sotto {
 

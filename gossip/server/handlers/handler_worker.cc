@@ -6,10 +6,10 @@
 #include <filesystem>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/start_thread.h"
-#include "gossip/protocol/said.h"
 #include "gossip/server/text.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

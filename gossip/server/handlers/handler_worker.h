@@ -21,11 +21,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/base/log.h"
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/handlers/handled_events.h"
 #include "gossip/server/handlers/handler_process.h"
 #include "gossip/server/handlers/handler_runner.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

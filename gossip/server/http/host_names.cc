@@ -9,8 +9,8 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/url_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "crypto/secret_bytes.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 

@@ -8,11 +8,11 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <cerrno>
 
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/network/udp_transport.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 

@@ -3,7 +3,7 @@
 #define SOTTO_GOSSIP_SERVER_HTTP_HTTP_LISTENER_H_
 
 #include "absl/status/statusor.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

@@ -30,10 +30,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/thread_name.h"
 #include "gossip/network/uninherited.h"
 #include "gossip/server/http/http_wire_internal.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

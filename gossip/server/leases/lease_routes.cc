@@ -13,7 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "crypto/hkdf.h"
-#include "crypto/secret_bytes.h"
 #include "gossip/agent/cost/request_cost.h"
 #include "gossip/agent/cost/voter_cost.h"
 #include "gossip/agent/findings/costs.h"
@@ -27,6 +26,7 @@
 #include "gossip/server/admin/json_parts.h"
 #include "gossip/server/leases/vip_monitor.h"
 #include "gossip/server/services/service_file.h"
+#include "sotto/secret_bytes.h"
 
 namespace sotto {
 namespace {

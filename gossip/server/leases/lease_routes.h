@@ -2,7 +2,7 @@
 // commands cannot delay a renewal. The daemon keeps nothing about a client's lease: the handle has
 // all of it, which lets the lease survive a restart of the daemon.
 //
-// Threads: any. Errors: the statuses of gossip/lease/leases.h, and API_BAD_REQUEST.
+// Threads: any. Errors: the statuses of sotto/leases.h, and API_BAD_REQUEST.
 #ifndef SOTTO_GOSSIP_SERVER_LEASES_LEASE_ROUTES_H_
 #define SOTTO_GOSSIP_SERVER_LEASES_LEASE_ROUTES_H_
 

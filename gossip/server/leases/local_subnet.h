@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

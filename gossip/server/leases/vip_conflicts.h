@@ -9,8 +9,8 @@
 
 #include <vector>
 
-#include "gossip/node.h"
 #include "gossip/server/api/leases/messages.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

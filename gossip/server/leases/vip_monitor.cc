@@ -12,7 +12,6 @@
 #include "gossip/agent/lease/vip_candidate.pb.h"
 #include "gossip/agent/lease/vip_survey.h"
 #include "gossip/base/duration.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
@@ -21,6 +20,7 @@
 #include "gossip/server/leases/lease_routes.h"
 #include "gossip/server/leases/vip_conflicts.h"
 #include "gossip/wire/lease_codec.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

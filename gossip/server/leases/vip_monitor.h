@@ -16,11 +16,11 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/base/worker_pool.h"
-#include "gossip/node.h"
 #include "gossip/server/api/leases/messages.h"
 #include "gossip/server/services/process_reports.h"
+#include "sotto/health_note.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -5,11 +5,11 @@
 #include <cstdint>
 #include <vector>
 
-#include "gossip/base/log.h"
-#include "gossip/node.h"
-#include "gossip/protocol/event.h"
-#include "gossip/protocol/said.h"
 #include "gossip/server/event_ring.h"
+#include "sotto/event.h"
+#include "sotto/log.h"
+#include "sotto/node.h"
+#include "sotto/said.h"
 
 namespace sotto {
 

@@ -13,13 +13,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/duration_text.h"
 #include "gossip/server/codes/codes.h"
 #include "gossip/server/config/log_file.h"
 #include "gossip/server/program/journal.h"
 #include "gossip/server/text.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -25,10 +25,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/base/log.h"
 #include "gossip/server/advice.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/log/outbox.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

@@ -7,7 +7,7 @@
 
 #include <memory>
 
-#include "gossip/base/log.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

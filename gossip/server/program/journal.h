@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/base/log.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "gossip/version.h"
+#include "sotto/version.h"
 
 namespace sotto {
 

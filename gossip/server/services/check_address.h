@@ -10,9 +10,9 @@
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/base/member.h"
 #include "gossip/server/config/services/service_findings.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

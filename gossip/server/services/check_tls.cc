@@ -15,8 +15,8 @@
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/tls_handshake_internal.h"
 #include "crypto/tls_library_internal.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/no_sigpipe.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/file_rules.h"
 #include "store/sql/store_url.h"
 

@@ -13,8 +13,8 @@
 #include <string_view>
 
 #include "gossip/agent/catalog/socket_check.h"
-#include "gossip/base/member.h"
 #include "gossip/server/config/services/service_config.h"
+#include "sotto/member.h"
 
 struct ssl_st;
 

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "gossip/server/config/services/service_config.h"
-#include "gossip/state/service.h"
+#include "sotto/service.h"
 
 namespace sotto {
 

@@ -5,12 +5,12 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/config/services/service_findings.h"
 #include "gossip/server/services/check_address.h"
 #include "gossip/server/services/check_tls.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

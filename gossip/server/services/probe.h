@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "gossip/agent/catalog/socket_check.h"
-#include "gossip/base/member.h"
 #include "gossip/server/config/services/service_config.h"
 #include "gossip/server/handlers/handler_process.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

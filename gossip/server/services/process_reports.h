@@ -18,10 +18,10 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/background_file.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/server/api/leases/messages.h"
 #include "gossip/server/api/services/messages.h"
 #include "gossip/server/services/local_service.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

@@ -5,7 +5,7 @@
 #define SOTTO_GOSSIP_SERVER_SERVICES_SERVICE_EVENTS_H_
 
 #include "gossip/server/event_ring.h"
-#include "gossip/state/state_watch.h"
+#include "sotto/state_watch.h"
 
 namespace sotto {
 

@@ -20,8 +20,8 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/state_loss.h"
-#include "gossip/base/log.h"
 #include "gossip/server/services/local_service.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

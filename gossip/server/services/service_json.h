@@ -12,9 +12,9 @@
 #include "gossip/server/api/services/messages.h"
 #include "gossip/server/config/services/service_config.h"
 #include "gossip/server/services/local_service.h"
-#include "gossip/state/cluster_state.h"
-#include "gossip/state/state_update.h"
-#include "gossip/state/state_watch.h"
+#include "sotto/cluster_state.h"
+#include "sotto/state_update.h"
+#include "sotto/state_watch.h"
 
 namespace sotto {
 

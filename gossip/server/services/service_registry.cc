@@ -8,7 +8,6 @@
 #include "absl/strings/str_join.h"
 #include "gossip/agent/findings/host.h"
 #include "gossip/agent/findings/services.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
@@ -16,6 +15,7 @@
 #include "gossip/base/status_record.h"
 #include "gossip/server/apps/users.h"
 #include "gossip/server/config/services/service_findings.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

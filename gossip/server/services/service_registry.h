@@ -22,14 +22,14 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "gossip/base/log.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/server/services/check_thread.h"
 #include "gossip/server/services/local_service.h"
 #include "gossip/server/services/probe.h"
 #include "gossip/server/services/service_file.h"
 #include "gossip/server/services/service_summary.h"
-#include "gossip/state/state_update.h"
+#include "sotto/log.h"
+#include "sotto/state_update.h"
 
 namespace sotto {
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
 #include "gossip/server/services/local_service.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

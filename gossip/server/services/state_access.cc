@@ -2,8 +2,8 @@
 
 #include <string>
 
-#include "gossip/agent/agent.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/agent.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -11,10 +11,10 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "gossip/node.h"
 #include "gossip/server/api/request_parser.h"
 #include "gossip/server/http/http_handler.h"
 #include "gossip/server/services/state_access.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

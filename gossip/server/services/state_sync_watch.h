@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/agent/health_note.h"
-#include "gossip/base/log.h"
+#include "sotto/health_note.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

@@ -8,11 +8,11 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/bus/topic_subscriber.h"
 #include "gossip/protocol/bus/subscriber_queue.h"
 #include "gossip/protocol/nearly_full.h"
 #include "gossip/server/api/topics/frames.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/agent/health_note.h"
-#include "gossip/bus/topics.h"
 #include "gossip/server/admin/client_limits.h"
 #include "gossip/server/http/http_handler.h"
+#include "sotto/health_note.h"
+#include "sotto/topics.h"
 
 namespace sotto {
 

@@ -5,11 +5,11 @@
 #include <cstdint>
 
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/bus/client_topics.h"
 #include "gossip/server/admin/json_parts.h"
 #include "gossip/server/api/topics/frames.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

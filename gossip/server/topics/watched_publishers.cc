@@ -7,7 +7,6 @@
 #include "crypto/secure_random.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
@@ -16,6 +15,7 @@
 #include "gossip/server/admin/json_parts.h"
 #include "gossip/server/api/topics/frames.h"
 #include "gossip/server/topics/topic_routes.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

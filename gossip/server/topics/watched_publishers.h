@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/server/admin/admin_routes.h"
 #include "gossip/server/admin/client_limits.h"
 #include "gossip/server/http/http_handler.h"
+#include "sotto/health_note.h"
 
 namespace sotto {
 

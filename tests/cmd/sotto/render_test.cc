@@ -13,9 +13,9 @@
 #include "cmd/sotto/render/removal_watch.h"
 #include "cmd/sotto/render/schedule.h"
 #include "cmd/sotto/render/template.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/api/codec.h"
 #include "gossip/server/api/services/instance_lists.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "tests/support/temp_dir.h"
 

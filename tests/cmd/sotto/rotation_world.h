@@ -15,7 +15,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"
 #include "cmd/sotto/rotation/rotation.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::testing {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 #include "tests/cmd/sotto/fake_daemon.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"

@@ -15,7 +15,7 @@
 #include "cmd/sotto/rotation/rotation.h"
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "cmd/sotto/rotation/rotation_view.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/cmd/sotto/rotation_world.h"
 #include "tests/support/read_file.h"
 

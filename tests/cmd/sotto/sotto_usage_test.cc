@@ -15,8 +15,8 @@
 
 #include "cmd/sotto/cli.h"
 #include "cmd/sotto/context.h"
-#include "gossip/protocol/event.h"
 #include "gossip/server/api/client/advice.h"
+#include "sotto/event.h"
 #include "tests/cmd/sotto/fake_daemon.h"
 #include "tests/support/other_user.h"
 #include "tests/support/temp_dir.h"

@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/node.h"
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/node.h"
 
 namespace sotto {
 

@@ -20,10 +20,10 @@
 #include "absl/strings/str_split.h"
 #include "cmd/sottod/dns/server.h"
 #include "cmd/sottod/dns/zone_source.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/state/state_update.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/state_update.h"
 #include "tests/cmd/sottod/changing_catalog.h"
 
 namespace sotto::dns {

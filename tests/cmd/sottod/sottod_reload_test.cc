@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "cmd/sottod/startup.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/reload.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

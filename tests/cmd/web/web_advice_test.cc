@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

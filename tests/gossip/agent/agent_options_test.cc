@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/agent/agent.h"
 #include "gossip/agent/enroll/enrollment_file.h"
 #include "gossip/agent/enroll/token.h"
 #include "gossip/agent/keys/key_startup.h"
 #include "gossip/base/descriptor.h"
+#include "sotto/agent.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
 #include "tests/support/read_file.h"

@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/agent/agent.h"
 #include "gossip/bus/message_receivers.h"
-#include "gossip/cluster.h"
-#include "gossip/testing/sim_cluster.h"
+#include "sotto/agent.h"
+#include "sotto/cluster.h"
+#include "sotto/sim_cluster.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"

@@ -1,6 +1,4 @@
 // From a node's folder to its options, and what stands in the way.
-#include "gossip/agent/node_files.h"
-
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
@@ -15,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/kek/envelope.h"
 #include "crypto/pki/authority.h"
+#include "sotto/store.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 #include "store/files/kek_source.h"

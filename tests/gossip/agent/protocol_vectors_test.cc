@@ -24,8 +24,8 @@
 #include "gossip/agent/keys/exchange/passed_key.h"
 #include "gossip/agent/keys/keyring/key_lineage.h"
 #include "gossip/agent/keys/revocation/key_labels.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/wire/statement_codec.h"
+#include "sotto/endpoint_text.h"
 #include "tests/crypto/vectors.h"
 #include "tests/support/status_matchers.h"
 

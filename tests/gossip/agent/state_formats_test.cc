@@ -9,7 +9,7 @@
 #include "gossip/agent/certs/renewed_pair.h"
 #include "gossip/agent/keys/keyring/key_cache.h"
 #include "gossip/agent/keys/keyring/key_lineage.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"

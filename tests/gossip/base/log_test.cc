@@ -1,4 +1,4 @@
-#include "gossip/base/log.h"
+#include "sotto/log.h"
 
 #include <gtest/gtest.h>
 

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -1,5 +1,5 @@
 // Tests conversions between Duration, Instant and the types of std::chrono.
-#include "gossip/base/time.h"
+#include "sotto/time.h"
 
 #include <chrono>
 #include <cstdint>
@@ -7,8 +7,8 @@
 #include <optional>
 #include <type_traits>
 
-#include "gossip/protocol/options.h"
 #include "gtest/gtest.h"
+#include "sotto/options.h"
 
 namespace sotto {
 namespace {

@@ -23,14 +23,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/frame/frame_codec.h"
-#include "crypto/pki/cluster_record.h"
 #include "crypto/pki/tls_context.h"
-#include "gossip/key_courier.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/node/ask_and_wait.h"
-#include "gossip/protocol/said.h"
 #include "gossip/wire/wire.h"
 #include "gossip/wire/wire.pb.h"
+#include "sotto/cluster_record.h"
+#include "sotto/key_courier.h"
+#include "sotto/said.h"
 #include "tests/gossip/node_fixture.h"
 
 namespace sotto {

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/node.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/reach.h"
+#include "sotto/node.h"
 #include "tests/gossip/node_fixture.h"
 
 namespace sotto {

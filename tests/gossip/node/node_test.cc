@@ -1,5 +1,5 @@
 // Real nodes in one process, on loopback: sockets, TLS, frames and statements, without the daemon.
-#include "gossip/node.h"
+#include "sotto/node.h"
 
 #include <gtest/gtest.h>
 

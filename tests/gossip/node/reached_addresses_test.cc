@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -1,5 +1,5 @@
 // Cases of suspicion: what is kept of them, and what the protocol writes into them.
-#include "gossip/protocol/case_book.h"
+#include "sotto/case_book.h"
 
 #include <string>
 

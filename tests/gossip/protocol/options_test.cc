@@ -1,11 +1,11 @@
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
 
 #include <functional>
 #include <string>
 
-#include "gossip/base/member.h"
 #include "gossip/protocol/probe_times.h"
 #include "gtest/gtest.h"
+#include "sotto/member.h"
 
 namespace sotto {
 namespace {

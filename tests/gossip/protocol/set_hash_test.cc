@@ -1,5 +1,5 @@
 // The set hash against values computed by an independent implementation of SipHash-2-4.
-#include "gossip/protocol/set_hash.h"
+#include "sotto/set_hash.h"
 
 #include <string>
 #include <vector>

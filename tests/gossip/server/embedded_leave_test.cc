@@ -5,8 +5,8 @@
 #include <memory>
 #include <utility>
 
-#include "gossip/cluster.h"
-#include "gossip/server/server.h"
+#include "sotto/cluster.h"
+#include "sotto/server.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/unix_http.h"

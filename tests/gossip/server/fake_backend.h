@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "gossip/agent/hosts/member_support.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/server/admin/admin_backend.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 

@@ -22,10 +22,10 @@
 
 #include "gossip/agent/document/document_file.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/server/services/process_reports.h"
 #include "gossip/server/services/service_file.h"
 #include "gossip/server/services/state_sync_watch.h"
+#include "sotto/endpoint_text.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "gossip/agent/diagnostics/reach_findings.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/server/admin/admin_routes.h"
 #include "gossip/server/admin/api_json.h"
 #include "gossip/server/admin/api_keys_json.h"
 #include "gossip/server/admin/health.h"
 #include "gossip/server/codes/codes.h"
+#include "sotto/endpoint_text.h"
 #include "tests/gossip/server/api/api_schema.h"
 #include "tests/gossip/server/fake_backend.h"
 #include "tests/support/status_matchers.h"

@@ -25,13 +25,13 @@
 #include <vector>
 
 #include "gossip/agent/diagnostics/reverse_ping.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/handlers/handled_events.h"
 #include "gossip/server/handlers/handler_process.h"
 #include "gossip/server/handlers/handler_runner.h"
 #include "gossip/server/handlers/handler_successors.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/state_directory.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

@@ -6,9 +6,9 @@
 #include <set>
 #include <string>
 
-#include "gossip/base/endpoint_text.h"
 #include "gossip/server/admin/metrics.h"
-#include "gossip/state/state_update.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/state_update.h"
 #include "tests/gossip/server/fake_backend.h"
 #include "tests/gossip/server/matched_names.h"
 #include "tests/support/read_file.h"

@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/server/admin/admin_server.h"
 #include "gossip/server/admin/health.h"
 #include "gossip/server/admin/monitor_handler.h"
 #include "gossip/server/http/http_listener.h"
+#include "sotto/coded_error.h"
 #include "tests/gossip/server/fake_backend.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -1,5 +1,5 @@
 // Updates, service records, snapshots, watchers and placement, without a node.
-#include "gossip/state/cluster_state.h"
+#include "sotto/cluster_state.h"
 
 #include <gtest/gtest.h>
 
@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/endpoint_text.h"
 #include "gossip/state/placement.h"
 #include "gossip/state/state_board.h"
-#include "gossip/state/state_update.h"
-#include "gossip/state/state_watch.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/state_update.h"
+#include "sotto/state_watch.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
-#include "gossip/protocol/bus/topic.h"
+#include "sotto/coded_error.h"
+#include "sotto/topic.h"
 
 namespace sotto::bus {
 namespace {

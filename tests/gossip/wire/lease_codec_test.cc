@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/member.h"
 #include "gossip/protocol/messages.h"
+#include "sotto/member.h"
 
 namespace sotto::lease {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "crypto/pki/member_trust.h"
 #include "crypto/pki/succession.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"
 

@@ -6,9 +6,9 @@
 #include <set>
 #include <string>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/wire/wire.h"
 #include "gossip/wire/wire.pb.h"
+#include "sotto/coded_error.h"
 #include "tests/gossip/wire/verify_statement.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/test_pki.h"

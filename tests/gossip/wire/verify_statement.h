@@ -6,8 +6,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/wire/statement_codec.h"
+#include "sotto/certificate.h"
 
 namespace sotto {
 

@@ -6,8 +6,8 @@
 #include <random>
 #include <string>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/wire/wire.pb.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

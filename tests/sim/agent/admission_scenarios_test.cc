@@ -10,7 +10,7 @@
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/completion.h"
 #include "gossip/agent/enroll/last_admission.pb.h"
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/ca_cluster.h"
 #include "tests/sim/agent/node.h"

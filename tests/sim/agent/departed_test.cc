@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "gmock/gmock.h"
-#include "gossip/base/coded_error.h"
 #include "gtest/gtest.h"
+#include "sotto/coded_error.h"
 #include "tests/sim/agent/key_scripts.h"
 #include "tests/sim/agent/network.h"
 #include "tests/sim/agent/system.h"

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/base64.h"
 #include "crypto/pki/removal.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/sim/agent/host_checks.h"
 #include "tests/sim/agent/network.h"
 

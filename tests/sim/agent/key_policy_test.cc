@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
-#include "gossip/protocol/said.h"
 #include "gtest/gtest.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 #include "tests/sim/agent/key_scripts.h"
 #include "tests/sim/agent/network.h"
 

@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_replace.h"
 #include "gossip/agent/keys/key_startup.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "tests/sim/agent/exemptions.h"
 #include "tests/sim/agent/key_checks.h"
 #include "tests/sim/agent/network.h"

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/sim/agent/network.h"
 #include "tests/sim/agent/node.h"
 

@@ -3,9 +3,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/succession.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/protocol/said.h"
+#include "sotto/coded_error.h"
+#include "sotto/said.h"
 #include "tests/sim/agent/key_checks.h"
 #include "tests/sim/agent/node.h"
 

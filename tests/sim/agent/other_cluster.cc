@@ -12,7 +12,7 @@
 #include "gossip/agent/keys/database/cluster_identity.h"
 #include "gossip/agent/keys/database/store_probe.h"
 #include "gossip/agent/keys/key_startup.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/sim/agent/actions.h"
 
 namespace sotto::agent_sim {

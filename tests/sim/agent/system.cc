@@ -13,9 +13,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/rng.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/open_store.h"
 #include "store/schema.h"

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_request.h"
 #include "gossip/agent/enroll/invite.pb.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/host_checks.h"
 #include "tests/sim/agent/node.h"

@@ -9,7 +9,7 @@
 #include "crypto/pki/validity.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/sim/agent/cached_openssl.h"
 #include "tests/sim/agent/node.h"
 #include "tests/sim/agent/task.h"

@@ -14,15 +14,15 @@
 #include <string>
 #include <vector>
 
-#include "crypto/keyring.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
 #include "gossip/agent/enroll/invitations.h"
 #include "gossip/agent/hosts/member_support.h"
 #include "gossip/agent/keys/revocation/key_labels.h"
 #include "gossip/agent/keys/rotation/rotation_plan.h"
-#include "gossip/node.h"
 #include "gossip/protocol/rng.h"
+#include "sotto/certificate.h"
+#include "sotto/keyring.h"
+#include "sotto/node.h"
 #include "store/cluster_key.h"
 #include "tests/sim/agent/system.h"
 

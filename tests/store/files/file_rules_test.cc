@@ -20,7 +20,7 @@
 #include <thread>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/files/pending_writes.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"

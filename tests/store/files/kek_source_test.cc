@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "crypto/base64.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/other_user.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

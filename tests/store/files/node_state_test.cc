@@ -8,7 +8,7 @@
 #include <limits>
 #include <string>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/files/state_directory.h"
 #include "tests/support/in_child.h"
 #include "tests/support/other_user.h"

@@ -7,8 +7,8 @@
 #include <fstream>
 #include <string>
 
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

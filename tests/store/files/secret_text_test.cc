@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "absl/strings/escaping.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"

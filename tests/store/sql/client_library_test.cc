@@ -8,7 +8,7 @@
 #include <thread>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/sql/libmariadb.h"
 #include "store/sql/libpq.h"
 #include "tests/support/status_matchers.h"

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

@@ -6,8 +6,8 @@
 #include <thread>
 
 #include "crypto/pki/authority.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/node.h"
+#include "sotto/coded_error.h"
+#include "sotto/node.h"
 #include "tools/bench/bus_load/transport.h"
 
 namespace sotto::bench {

@@ -8,11 +8,11 @@
 #include "absl/strings/str_format.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/protocol/state/document.h"
-#include "gossip/state/service.h"
-#include "gossip/version.h"
+#include "sotto/document.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/service.h"
+#include "sotto/version.h"
 
 namespace sotto::crowd {
 namespace {

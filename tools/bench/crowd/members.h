@@ -21,11 +21,11 @@
 #include "gossip/base/clock.h"
 #include "gossip/protocol/events/query_tables.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/protocol/options.h"
 #include "gossip/protocol/rng.h"
-#include "gossip/protocol/set_hash.h"
 #include "gossip/protocol/state/state_values.h"
 #include "gossip/wire/statement_codec.h"
+#include "sotto/options.h"
+#include "sotto/set_hash.h"
 
 namespace sotto::crowd {
 

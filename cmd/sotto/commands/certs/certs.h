@@ -14,7 +14,7 @@
 #include "absl/status/status.h"
 #include "cmd/sotto/context.h"
 #include "crypto/pki/authority.h"
-#include "crypto/pki/certificate.h"
+#include "sotto/certificate.h"
 
 namespace sotto::cli {
 

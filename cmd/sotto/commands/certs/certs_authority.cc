@@ -20,9 +20,9 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
+#include "sotto/member.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 

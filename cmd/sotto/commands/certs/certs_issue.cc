@@ -17,9 +17,9 @@
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/certs/renewal_rules.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
+#include "sotto/member.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
 

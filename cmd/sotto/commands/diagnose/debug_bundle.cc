@@ -31,14 +31,14 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_lines.h"
-#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/program/version.h"
+#include "sotto/coded_error.h"
+#include "sotto/member.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {

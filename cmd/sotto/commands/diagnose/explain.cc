@@ -17,8 +17,8 @@
 #include "cmd/sotto/output/width.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/agent/findings/setup_advice.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/server/codes/codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::cli {
 namespace {

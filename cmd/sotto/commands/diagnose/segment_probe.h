@@ -10,7 +10,7 @@
 #include <chrono>
 #include <cstdint>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto::cli {
 

@@ -16,8 +16,8 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/error_codes.h"
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 

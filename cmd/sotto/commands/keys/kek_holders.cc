@@ -7,7 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 

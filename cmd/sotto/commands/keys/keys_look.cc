@@ -14,9 +14,9 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/rotation_text.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/error_codes.h"
 #include "store/tables/key_provenance.h"
 
 namespace sotto::cli {

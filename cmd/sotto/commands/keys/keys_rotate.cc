@@ -19,9 +19,9 @@
 #include "cmd/sotto/rotation/rotation.h"
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "cmd/sotto/rotation/rotation_view.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

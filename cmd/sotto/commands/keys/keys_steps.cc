@@ -17,11 +17,11 @@
 #include "cmd/sotto/rotation/key_calls.h"
 #include "cmd/sotto/rotation/rotation.h"
 #include "cmd/sotto/rotation/rotation_text.h"
-#include "crypto/keyring.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/coded_error.h"
+#include "sotto/keyring.h"
 
 namespace sotto::cli {
 namespace {

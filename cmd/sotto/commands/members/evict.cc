@@ -18,15 +18,15 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"
 #include "cmd/sotto/verb.h"
-#include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
 #include "gossip/agent/completion.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/api/client/older_daemons.h"
+#include "sotto/certificate.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -10,8 +10,8 @@
 #include "absl/strings/str_split.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/member.h"
 
 namespace sotto::cli {
 namespace {

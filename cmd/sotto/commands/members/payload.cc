@@ -3,8 +3,8 @@
 #include "absl/strings/escaping.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/escape.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::cli {

@@ -20,9 +20,9 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::cli {
 namespace {

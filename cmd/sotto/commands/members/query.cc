@@ -16,9 +16,9 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -24,13 +24,13 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/bus/topics.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/api/client/older_daemons.h"
 #include "gossip/server/api/topics/frames.h"
+#include "sotto/coded_error.h"
+#include "sotto/topics.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::cli {

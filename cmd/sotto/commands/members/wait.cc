@@ -18,10 +18,10 @@
 #include "cmd/sotto/progress.h"
 #include "cmd/sotto/run_lock_file.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/api/client/older_daemons.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

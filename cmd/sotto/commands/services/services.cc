@@ -24,11 +24,11 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "cmd/sotto/vip/drain_warning.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/number.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::cli {
 namespace {

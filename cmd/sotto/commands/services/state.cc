@@ -23,10 +23,10 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/older_daemons.h"
+#include "sotto/coded_error.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::cli {
 namespace {

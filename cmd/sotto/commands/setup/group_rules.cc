@@ -5,8 +5,8 @@
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/group_rule.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/group_rule.h"
 
 namespace sotto::cli {
 

@@ -12,10 +12,10 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/server/api/client/api_client.h"
+#include "sotto/coded_error.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
 

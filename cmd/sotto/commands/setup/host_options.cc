@@ -13,11 +13,11 @@
 #include "cmd/sotto/commands/setup/token_text.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/check_places.h"
 #include "gossip/server/config/own_address.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/file_rules.h"
 #include "store/files/typed_path.h"
 

@@ -15,13 +15,13 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/agent/enroll/token.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/api/client/older_daemons.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/config.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {

@@ -11,11 +11,11 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/config.h"
+#include "sotto/error_codes.h"
 
 namespace sotto::cli {
 namespace {

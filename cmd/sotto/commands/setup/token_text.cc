@@ -13,9 +13,9 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "gossip/agent/enroll/token.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/address.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::cli {

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/pki/cluster_record.h"
+#include "sotto/cluster_record.h"
 #include "store/tables/key_rows.h"
 
 namespace sotto {

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "crypto/pki/certificate.h"
-#include "gossip/agent/agent_config.h"
+#include "sotto/agent_config.h"
+#include "sotto/certificate.h"
 #include "store/tables/first_key.h"
 #include "store/tables/key_table.h"
 

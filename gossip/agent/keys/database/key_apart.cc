@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "gossip/protocol/options.h"
+#include "sotto/options.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

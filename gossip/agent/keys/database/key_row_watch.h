@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "gossip/agent/agent_env.h"
-#include "gossip/agent/health_note.h"
 #include "gossip/agent/keys/key_settings.h"
 #include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/agent/keys/status_log.h"
+#include "sotto/health_note.h"
 #include "store/sql/database.h"
 #include "store/tables/left_key.h"
 

@@ -3,8 +3,8 @@
 #include <chrono>
 #include <utility>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/data_load.h"
 #include "store/schema.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "gossip/base/error_codes.h"
+#include "sotto/error_codes.h"
 
 namespace sotto {
 namespace {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "gossip/agent/hosts/name_cursor.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/protocol/event.h"
-#include "gossip/protocol/options.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/event.h"
+#include "sotto/options.h"
 #include "store/cluster_key.h"
 
 namespace sotto {

@@ -25,7 +25,7 @@
 #include "gossip/agent/keys/keyring/local_keyring.h"
 #include "gossip/agent/keys/rotation/rotation_plan.h"
 #include "gossip/base/mutex.h"
-#include "gossip/node.h"
+#include "sotto/node.h"
 #include "store/tables/key_rows.h"
 
 namespace sotto {

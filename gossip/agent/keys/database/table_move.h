@@ -7,7 +7,7 @@
 
 #include <cstdint>
 
-#include "gossip/agent/agent_config.h"
+#include "sotto/agent_config.h"
 #include "store/sql/database.h"
 
 namespace sotto {

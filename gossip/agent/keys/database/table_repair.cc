@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/hosts/roster_inputs.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/data_load.h"
 #include "store/schema.h"
 #include "store/tables/order_rows.h"

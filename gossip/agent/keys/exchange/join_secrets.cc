@@ -7,8 +7,8 @@
 #include "crypto/base64.h"
 #include "gossip/agent/keys/database/table_repair.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/schema.h"
 
 namespace sotto {

@@ -3,11 +3,11 @@
 #define SOTTO_GOSSIP_AGENT_KEYS_EXCHANGE_JOIN_SECRETS_H_
 
 #include "absl/status/statusor.h"
-#include "gossip/agent/agent_config.h"
 #include "gossip/agent/enroll/cluster_gift.h"
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/keys/database/access_removals.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
+#include "sotto/agent_config.h"
 
 namespace sotto {
 

@@ -7,8 +7,8 @@
 
 #include "crypto/secure_random.h"
 #include "gossip/agent/keys/exchange/key_fetch.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

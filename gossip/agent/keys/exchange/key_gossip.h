@@ -29,7 +29,7 @@
 #include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/agent/keys/scheduling/key_scheduler.h"
 #include "gossip/base/mutex.h"
-#include "gossip/key_courier.h"
+#include "sotto/key_courier.h"
 
 namespace sotto {
 

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "crypto/keyring.h"
+#include "sotto/keyring.h"
 
 namespace sotto {
 

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "gossip/node/ask_and_wait.h"
-#include "gossip/protocol/event.h"
 #include "gossip/protocol/events/answer_pace.h"
-#include "gossip/protocol/said.h"
+#include "sotto/event.h"
+#include "sotto/said.h"
 
 namespace sotto {
 namespace {

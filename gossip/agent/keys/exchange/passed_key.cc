@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_record.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -13,7 +13,7 @@
 #include "crypto/kek/kek.h"
 #include "gossip/agent/keys/keyring/key_cache.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
-#include "gossip/base/log.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

@@ -24,7 +24,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/kek/kek.h"
-#include "crypto/keyring.h"
+#include "sotto/keyring.h"
 
 namespace sotto {
 

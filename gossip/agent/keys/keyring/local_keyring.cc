@@ -12,10 +12,10 @@
 #include "absl/strings/str_split.h"
 #include "crypto/frame/frame_codec.h"
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/key_courier.h"
+#include "sotto/coded_error.h"
+#include "sotto/key_courier.h"
+#include "sotto/member.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

@@ -32,9 +32,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/kek/kek.h"
-#include "crypto/keyring.h"
 #include "gossip/agent/keys/keyring/key_lineage.h"
-#include "gossip/key_courier.h"
+#include "sotto/key_courier.h"
+#include "sotto/keyring.h"
 #include "store/cluster_key.h"
 #include "store/tables/key_table.h"
 

@@ -8,8 +8,8 @@
 #include "crypto/secure_random.h"
 #include "gossip/agent/keys/exchange/passed_key.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

@@ -15,8 +15,8 @@
 #include <string_view>
 
 #include "crypto/kek/kek.h"
-#include "crypto/keyring.h"
 #include "gossip/agent/keys/revocation/key_marks.h"
+#include "sotto/keyring.h"
 
 namespace sotto {
 

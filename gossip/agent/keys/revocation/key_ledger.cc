@@ -15,8 +15,8 @@
 #include "crypto/secure_random.h"
 #include "gossip/agent/certs/evicted_file.h"
 #include "gossip/agent/hosts/roster.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 

@@ -19,10 +19,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "crypto/pki/cluster_record.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
 #include "gossip/agent/keys/revocation/key_labels.h"
 #include "gossip/agent/keys/revocation/key_marks.h"
+#include "sotto/cluster_record.h"
 #include "store/files/node_state.h"
 
 namespace sotto {

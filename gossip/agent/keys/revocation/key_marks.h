@@ -14,8 +14,8 @@
 #include <string>
 #include <string_view>
 
-#include "crypto/keyring.h"
 #include "crypto/sha256.h"
+#include "sotto/keyring.h"
 
 namespace sotto {
 

@@ -7,7 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "gossip/agent/hosts/member_support.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

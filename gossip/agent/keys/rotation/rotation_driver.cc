@@ -10,9 +10,9 @@
 #include "absl/strings/str_join.h"
 #include "gossip/agent/events/change_report.h"
 #include "gossip/agent/hosts/member_support.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/events/answer_pace.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

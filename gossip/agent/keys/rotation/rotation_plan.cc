@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/agent/keys/unmet.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/protocol/event.h"
+#include "sotto/coded_error.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -17,7 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "gossip/agent/keys/database/database_mode.h"
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 #include "store/tables/key_rows.h"
 
 namespace sotto {

@@ -8,7 +8,7 @@
 #include <functional>
 
 #include "gossip/agent/keys/scheduling/key_waker.h"
-#include "gossip/base/log.h"
+#include "sotto/log.h"
 
 namespace sotto {
 

@@ -26,7 +26,6 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/socket_address.h"
@@ -36,6 +35,7 @@
 #include "gossip/server/api/json_text.h"
 #include "gossip/server/api/topics/frames.h"
 #include "gossip/server/config/config.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::api {
 namespace {

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/time.h"
 #include "gossip/server/api/responses.h"
 #include "gossip/server/api/type.h"
+#include "sotto/time.h"
 
 namespace sotto::api {
 

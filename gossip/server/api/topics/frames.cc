@@ -6,11 +6,11 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
-#include "gossip/protocol/bus/topic.h"
 #include "gossip/server/api/request_parser.h"
+#include "sotto/coded_error.h"
+#include "sotto/topic.h"
 
 namespace sotto::api {
 namespace {

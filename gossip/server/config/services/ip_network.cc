@@ -3,7 +3,7 @@
 #include <string>
 
 #include "absl/strings/numbers.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 

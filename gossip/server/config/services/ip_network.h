@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "gossip/base/member.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

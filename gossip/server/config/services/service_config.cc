@@ -4,12 +4,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
 #include "gossip/server/config/schema.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/typed_path.h"
 
 namespace sotto {

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/base/time.h"
-#include "gossip/state/service.h"
+#include "sotto/service.h"
+#include "sotto/time.h"
 
 namespace sotto {
 

@@ -4,12 +4,12 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/config/own_address.h"
 #include "gossip/server/config/services/ip_network.h"
-#include "gossip/state/state_update.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/state_update.h"
 
 namespace sotto {
 namespace {

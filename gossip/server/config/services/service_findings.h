@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/base/member.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/config/services/service_config.h"
+#include "sotto/member.h"
 
 namespace sotto {
 

@@ -7,10 +7,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/edit_distance.h"
 #include "gossip/base/escape.h"
+#include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {

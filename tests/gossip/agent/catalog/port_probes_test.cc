@@ -8,7 +8,7 @@
 
 #include <string>
 
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "gossip/agent/catalog/last_served_file.h"
 #include "gossip/agent/catalog/stale_policy.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 #include "tests/support/temp_dir.h"
 
 namespace sotto {

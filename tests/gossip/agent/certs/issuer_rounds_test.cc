@@ -17,11 +17,11 @@
 #include <vector>
 
 #include "crypto/pki/certificate_request.h"
-#include "crypto/pki/eviction.h"
 #include "crypto/pki/succession.h"
 #include "gossip/agent/certs/certificate_keeper.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/certs/renewed_pair.h"
+#include "sotto/eviction.h"
 #include "store/files/file_rules.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/status_matchers.h"

@@ -13,9 +13,9 @@
 #include "gossip/agent/findings/network.h"
 #include "gossip/agent/findings/setup_advice.h"
 #include "gossip/agent/hosts/member_support.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
-#include "gossip/state/state_update.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "sotto/state_update.h"
 
 namespace sotto {
 namespace {

@@ -20,7 +20,7 @@
 #include "gossip/agent/hosts/ephemeral_reaper.h"
 #include "gossip/agent/hosts/first_contacts.h"
 #include "gossip/node/contacts.h"
-#include "gossip/protocol/said.h"
+#include "sotto/said.h"
 #include "tests/gossip/agent/enroll/join_fixture.h"
 
 namespace sotto {

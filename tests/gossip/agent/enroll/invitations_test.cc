@@ -15,7 +15,7 @@
 #include "crypto/pki/guest_channel.h"
 #include "crypto/sha256.h"
 #include "gossip/agent/enroll/invite.pb.h"
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/file_rules.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"

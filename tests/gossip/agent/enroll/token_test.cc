@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

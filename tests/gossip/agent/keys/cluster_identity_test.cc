@@ -15,7 +15,7 @@
 #include "gossip/agent/keys/database/table_repair.h"
 #include "gossip/agent/keys/key_startup.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/discovery.h"
 #include "store/files/file_rules.h"
 #include "store/open_store.h"

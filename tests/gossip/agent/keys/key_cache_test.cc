@@ -11,8 +11,8 @@
 
 #include "gossip/agent/keys/keyring/key_cache_keeper.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/crc32.h"
+#include "sotto/coded_error.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -18,7 +18,7 @@
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/keys/exchange/key_query.h"
 #include "gossip/agent/keys/exchange/passed_key.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "store/files/state_directory.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"

@@ -11,7 +11,7 @@
 #include "gossip/agent/keys/exchange/passed_key.h"
 #include "gossip/agent/keys/keyring/key_lineage.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "crypto/kek/envelope.h"
-#include "gossip/base/coded_error.h"
-#include "gossip/key_courier.h"
+#include "sotto/coded_error.h"
+#include "sotto/key_courier.h"
 #include "store/cluster_key.h"
 #include "tests/support/status_matchers.h"
 

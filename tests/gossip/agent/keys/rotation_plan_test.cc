@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

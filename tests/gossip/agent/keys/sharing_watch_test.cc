@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/endpoint_text.h"
+#include "sotto/endpoint_text.h"
 #include "store/tables/local_server.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "gossip/base/coded_error.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::api {
 namespace {

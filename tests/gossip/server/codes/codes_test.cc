@@ -7,7 +7,7 @@
 #include <string>
 
 #include "crypto/frame/frame_codec.h"
-#include "gossip/protocol/event.h"
+#include "sotto/event.h"
 
 namespace sotto {
 namespace {

@@ -12,8 +12,8 @@
 #include <fstream>
 #include <string>
 
-#include "crypto/pki/certificate.h"
 #include "gossip/server/config/check_places.h"
+#include "sotto/certificate.h"
 #include "store/cluster_key.h"
 #include "store/files/kek_source.h"
 #include "store/files/node_state.h"

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "gossip/base/coded_error.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/reference.h"
 #include "gossip/server/config/schema.h"
+#include "sotto/coded_error.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

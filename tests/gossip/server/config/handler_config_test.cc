@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "gossip/protocol/event.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/config/handlers.h"
+#include "sotto/event.h"
 #include "tests/support/other_user.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

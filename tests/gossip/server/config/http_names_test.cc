@@ -4,10 +4,10 @@
 
 #include <string>
 
-#include "gossip/base/coded_error.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/server/config/http_bind.h"
 #include "gossip/server/http/host_names.h"
+#include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 
 namespace sotto {
 namespace {

@@ -11,8 +11,8 @@
 
 #include "cmd/sottod/address_watch.h"
 #include "cmd/sottod/self_restart.h"
-#include "gossip/base/endpoint_text.h"
 #include "gossip/server/config/automatic_bind.h"
+#include "sotto/endpoint_text.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

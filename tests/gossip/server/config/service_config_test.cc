@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "gossip/base/endpoint_text.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/config/services/service_findings.h"
+#include "sotto/endpoint_text.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "cmd/sottod/startup.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
 #include "gossip/server/codes/codes.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {

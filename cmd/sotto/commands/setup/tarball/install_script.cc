@@ -16,9 +16,9 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/numbers.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/coded_error.h"
 
 namespace sotto::cli {
 namespace {
