@@ -51,7 +51,7 @@ struct AgentParts;
 struct AgentOptions : AgentConfig {
   // From `sotto invite`. A later start ignores the token that it has already used. With another
   // token it rejoins, for example after an eviction. Surrounding text is ignored.
-  std::string token;
+  std::string token{};
   // Rejoin even if the token's cluster has a CA that this node does not know.
   bool accept_new_ca = false;
 
@@ -59,23 +59,23 @@ struct AgentOptions : AgentConfig {
   // They can be called before Start returns. Each may be null.
   //
   // Membership events. The return of a flapping member is delayed, as for sottod's handlers.
-  std::function<void(Agent&, const Event&, const NodeView&)> on_event;
+  std::function<void(Agent&, const Event&, const NodeView&)> on_event{};
   // If it is set, the first Watch does not get the user events that arrived before it.
-  std::function<void(Agent&, const UserEvent&)> on_user_event;
+  std::function<void(Agent&, const UserEvent&)> on_user_event{};
   // Reply with Node::Answer.
-  std::function<void(Agent&, const ReceivedQuery&)> on_query;
+  std::function<void(Agent&, const ReceivedQuery&)> on_query{};
 
   // Receives one record at a time. It must not block, throw or call the agent. Null: silent.
-  LogSink log;
+  LogSink log{};
   // Sets further node options, such as `on_message` or `protocol`. It runs once, when the state
   // directory is locked. Afterwards the agent sets the names, threads, log, keys, certificates,
   // boot number, `on_guest`, `on_agent_query` and
   // `on_lease_datagram`. `state` already holds the stored keys.
-  std::function<void(NodeOptions&)> configure_node;
+  std::function<void(NodeOptions&)> configure_node{};
 
   // During a partition, the instances of lost members can stay served while their ports accept
   // connections (ServiceInstance::stale). This turns that off for the named services, or "*".
-  std::vector<std::string> never_stale;
+  std::vector<std::string> never_stale{};
 };
 
 // Reports what a call costs: the lock voters' majority or fault tolerance, the last CA key, or the

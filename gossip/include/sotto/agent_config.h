@@ -16,32 +16,32 @@ namespace sotto {
 
 struct AgentConfig {
   struct Node {
-    std::string cluster;
-    std::string name;       // sottod's default: the host's name
-    std::vector<Tag> tags;  // sorted by key
-    std::string state_dir;
+    std::string cluster{};
+    std::string name{};       // sottod's default: the host's name
+    std::vector<Tag> tags{};  // sorted by key
+    std::string state_dir{};
     bool replica = false;  // see docs/replicas.md. Only sottod and Server take it.
   };
   struct Gossip {
-    std::vector<std::string> bind;       // "host:port"; the port is always present
-    std::vector<std::string> advertise;  // empty: the bind addresses
-    std::vector<std::string> join;
+    std::vector<std::string> bind{};       // "host:port"; the port is always present
+    std::vector<std::string> advertise{};  // empty: the bind addresses
+    std::vector<std::string> join{};
     bool rejoin_after_leave = false;
     std::string profile = "lan";
     std::string patience = "steady";
-    ProtocolOptions protocol;  // the profile with individual overrides applied
+    ProtocolOptions protocol{};  // the profile with individual overrides applied
   };
   struct Encryption {
     bool allow_weak_key = false;
     bool allow_hex_looking_key = false;
-    std::string kek;         // a KEK source (store/files/kek_source.h); empty: none
-    std::string kek_active;  // the active KEK's file name; empty: there is only one
+    std::string kek{};         // a KEK source (store/files/kek_source.h); empty: none
+    std::string kek_active{};  // the active KEK's file name; empty: there is only one
     bool accept_plain_update = false;
   };
   struct Store {
-    std::string url;
-    std::string password;       // its source: "env:NAME", "credential:NAME", "file:/path"
-    std::string password_file;  // the same as "file:…"
+    std::string url{};
+    std::string password{};       // its source: "env:NAME", "credential:NAME", "file:/path"
+    std::string password_file{};  // the same as "file:…"
     bool create = false;
     Duration poll = Duration::Seconds(10);
     std::string when_down = "cached";  // or "refuse"
@@ -59,10 +59,10 @@ struct AgentConfig {
     int64_t frames_max = int64_t{1} << 40;  // per node and key; 0: no limit
   };
   struct Tls {  // paths; crl may be empty
-    std::string ca;
-    std::string cert;
-    std::string key;
-    std::string crl;
+    std::string ca{};
+    std::string cert{};
+    std::string key{};
+    std::string crl{};
     // Makes the node a replica (docs/replicas.md). Only sottod and Server take it.
     std::string ca_key = {};
     // A pattern, not a path: which other certificates are members (docs/company-certificates.md).
@@ -72,13 +72,13 @@ struct AgentConfig {
     std::string granted_by = "voters";  // or "database"
   };
 
-  Node node;
-  Gossip gossip;
-  Encryption encryption;
-  Store store;
-  Discovery discovery;
-  Rotation rotation;
-  Tls tls;  // [sync.tls]
+  Node node{};
+  Gossip gossip{};
+  Encryption encryption{};
+  Store store{};
+  Discovery discovery{};
+  Rotation rotation{};
+  Tls tls{};  // [sync.tls]
   Locks locks = {};
 };
 

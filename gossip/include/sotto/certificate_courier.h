@@ -13,10 +13,10 @@ namespace sotto {
 
 // Certificates as PEM text. The caller decides where they are stored and checks the files.
 struct TlsMaterial {
-  std::string ca_pem;
-  std::string cert_pem;
-  std::string key_pem;
-  std::string crl_pem;  // empty: no revocation list
+  std::string ca_pem{};
+  std::string cert_pem{};
+  std::string key_pem{};
+  std::string crl_pem{};  // empty: no revocation list
   // The source files, for error messages. Empty if unknown.
   std::string ca_file{}, cert_file{}, key_file{}, crl_file{};
   // The cluster record, with the evictions: lines of sotto/cluster_record.h. A reload adds to

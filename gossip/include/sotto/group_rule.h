@@ -57,7 +57,7 @@ class GroupRule {
 
 // The group in a member's verified certificate.
 struct MemberGroup {
-  std::string name;  // empty: the member is in no group
+  std::string name{};  // empty: the member is in no group
   // The certificate says that the group has a rule. The member may use nothing until it arrives.
   bool requires_rule = false;
 

@@ -12,7 +12,7 @@ namespace sotto {
 struct InviteParams {
   int64_t valid_s = 3'600;
   uint32_t uses = 1;
-  std::string name;  // the only name that the token admits; empty: any unused name
+  std::string name{};  // the only name that the token admits; empty: any unused name
   // Not empty: a group token (group_tokens.h), which has neither `uses` nor `name`.
   std::string group = {};
   int64_t ephemeral_s = 0;  // for a group token, as in GroupMark

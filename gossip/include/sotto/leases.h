@@ -33,8 +33,8 @@ struct LeaseOptions {
   std::chrono::milliseconds ttl = kDefaultLeaseTtl;
   // Both may be null, and must not throw. They can be late, so check Token() before each action.
   // When on_lost is called, the next holder may have started: stop work within Remaining().
-  std::function<void(uint64_t token)> on_acquired;
-  std::function<void()> on_lost;
+  std::function<void(uint64_t token)> on_acquired{};
+  std::function<void()> on_lost{};
 };
 
 // A standing request: it waits for the lease, renews it, and waits again after a loss.
@@ -55,9 +55,9 @@ class Lease {
 };
 
 struct VoterChange {
-  std::vector<std::string> voters;  // 1, 3 or 5 members
+  std::vector<std::string> voters{};  // 1, 3 or 5 members
   // Set: a reset, for when most voters have lost their state. New tokens are above this number.
-  std::optional<uint64_t> reset_token_floor;
+  std::optional<uint64_t> reset_token_floor{};
   // For a reset: former voters that you have stopped for good. They do not have to answer.
   std::vector<std::string> gone = {};
   // Consent to replace permanent voters with a majority of ephemeral members.

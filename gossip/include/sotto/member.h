@@ -37,8 +37,8 @@ struct Endpoint {
 
 // One label of a member. A tag list is sorted by key and holds each key once.
 struct Tag {
-  std::string key;
-  std::string value;
+  std::string key{};
+  std::string value{};
   friend auto operator<=>(const Tag&, const Tag&) = default;
 };
 

@@ -90,31 +90,31 @@ struct NodeOptions {
   // KEY_MISSING; the message begins with the field: "protocol.gossip_fanout: must be from 1 to 64".
   absl::Status Validate() const;
 
-  std::string cluster;
-  std::string name;
-  std::vector<std::string> bind;       // "10.0.3.11:7950", "[::1]:0"; UDP and TCP; at least one
-  std::vector<std::string> advertise;  // empty: what is bound
-  std::vector<std::string> join;       // contacts, "host:port"
+  std::string cluster{};
+  std::string name{};
+  std::vector<std::string> bind{};       // "10.0.3.11:7950", "[::1]:0"; UDP and TCP; at least one
+  std::vector<std::string> advertise{};  // empty: what is bound
+  std::vector<std::string> join{};       // contacts, "host:port"
   // Addresses where a member may be, as for Knock; each is dialled once, before this member says
   // its first word. At most kHintsMax.
-  std::vector<std::string> hints;
-  std::vector<Tag> tags;
+  std::vector<std::string> hints{};
+  std::vector<Tag> tags{};
   ProtocolOptions protocol = ProtocolOptions::Lan();
-  TlsMaterial tls;
-  std::vector<ClusterKeyRef> keys;  // the first one seals; at least one
+  TlsMaterial tls{};
+  std::vector<ClusterKeyRef> keys{};  // the first one seals; at least one
   // Keeps the keys while they change; `keys` are then those of its Keys(). Null: SetKeys alone
   // changes them, and no key passes between members.
-  std::shared_ptr<KeyCourier> courier;
+  std::shared_ptr<KeyCourier> courier{};
   // Renews the certificate of `tls` while the node runs. Null: ReloadTls alone changes it.
-  std::shared_ptr<CertificateCourier> certificates;
+  std::shared_ptr<CertificateCourier> certificates{};
 
   uint32_t boot_number = 1;  // persisted before Start
   // Writes a higher boot number durably; called off the strand. Null: kept in memory only.
-  std::function<absl::Status(uint32_t)> persist_boot;
+  std::function<absl::Status(uint32_t)> persist_boot{};
 
   // Takes the records, one at a time, in order. One that blocks holds up no more than further
   // records: beyond some that wait they are dropped and counted. Null: silent.
-  LogSink log;
+  LogSink log{};
   // Where the protocol runs; null: on a thread of its own.
   boost::asio::io_context* io = nullptr;
   // Where callbacks and the log sink run. Null: on threads beside the protocol's, so that a slow
@@ -123,55 +123,55 @@ struct NodeOptions {
   // In place of `callbacks_io`, for threads and loops of another kind: has a work run later, after
   // those before it, one at a time. Called from any thread; must neither wait nor run the work
   // itself. What has not run when the node is gone may be dropped.
-  std::function<void(std::function<void()> work)> post_callback;
+  std::function<void(std::function<void()> work)> post_callback{};
   // The same for several nodes of one process: they verify and keep each certificate and statement
   // once between them, as long as they trust the same CA bundle and revocation list. Each believes
   // what the others have verified. Null: a cache of its own.
-  std::shared_ptr<SharedCache> shared_cache;
+  std::shared_ptr<SharedCache> shared_cache{};
   // Takes messages of Send(), one at a time; the receipt goes out when it has returned. Return
   // within 15 s. Null: messages are refused.
-  std::function<void(const ReceivedMessage&)> on_message;
+  std::function<void(const ReceivedMessage&)> on_message{};
   // Takes datagrams of SendDatagram(), one at a time. Where 1,024 wait, further ones are dropped.
   // Null: all are.
-  std::function<void(const ReceivedMessage&)> on_datagram;
+  std::function<void(const ReceivedMessage&)> on_datagram{};
   // Takes over a connection that begins with kGuestPreface (guest.h), behind that byte; has to
   // close the descriptor. Null: such connections are refused.
-  std::function<void(int fd)> on_guest;
+  std::function<void(int fd)> on_guest{};
   uint64_t seed = 0;  // 0: from the system's generator
   // The version that members see: at most 32 letters, digits and ".+-~". Empty: the library's.
-  std::string software;
+  std::string software{};
   // Answers the `_sotto/agent` queries that daemons send to each other. Runs as a callback. Null:
   // the answer is empty.
-  std::function<std::string(const ReceivedQuery&)> on_agent_query;
+  std::function<std::string(const ReceivedQuery&)> on_agent_query{};
 
   // This member's first keys and service instances. The other members never see a restarted node
   // without them. List an instance only if its port already listens; otherwise call Offer later.
-  StateEntries state;
-  std::vector<Service> services;
+  StateEntries state{};
+  std::vector<Service> services{};
   // Stores this member's keys (not its services) before UpdateState publishes a change of them. It
   // runs on the caller's thread, one call at a time, and must not change the keys itself. If it
   // fails, the update fails with its status. Null: the keys are kept in memory only.
-  std::function<absl::Status(const StateEntries&)> persist_state;
+  std::function<absl::Status(const StateEntries&)> persist_state{};
   // For Agent, which runs the leases. It is called under the node's lock, so it must neither block
   // nor call the node. Null: this node takes no part in leases.
-  std::function<void(const std::string& from, const std::string& payload)> on_lease_datagram;
+  std::function<void(const std::string& from, const std::string& payload)> on_lease_datagram{};
   // The members that were alive when this node stopped. State() waits up to 10 s for them before it
   // is ready, unless a member that is ready supplies the state.
-  std::vector<std::string> expected_members;
+  std::vector<std::string> expected_members{};
   // Like `post_callback`, for the calls of `certificates` that write to the disk. They then run
   // beside the callbacks, so a hung disk does not delay those. Null: they run as callbacks.
-  std::function<void(std::function<void()> work)> post_disk_work;
+  std::function<void(std::function<void()> work)> post_disk_work{};
   // For Agent: whether `on_agent_query` must answer this query as disk work. It is called under the
   // node's lock, so it must neither block nor call the node. Null: never.
-  std::function<bool(const ReceivedQuery&)> agent_query_uses_disk;
+  std::function<bool(const ReceivedQuery&)> agent_query_uses_disk{};
   // The node knew no other member when it stopped. As on a first boot, State() then does not wait
   // for members to reconnect.
   bool was_only_member = false;
   // For Server, which merges the program's tags and instances with the operator's. SetTags calls
   // the first, and an update that offers or withdraws calls the second, on the caller's thread.
   // They publish the result with ApplyTags and ApplyState. Null: the change is published as it is.
-  std::function<absl::Status(Node&, std::vector<Tag>)> merge_tags;
-  std::function<absl::StatusOr<uint64_t>(Node&, const StateUpdate&)> merge_services;
+  std::function<absl::Status(Node&, std::vector<Tag>)> merge_tags{};
+  std::function<absl::StatusOr<uint64_t>(Node&, const StateUpdate&)> merge_services{};
   // Whether the pause after a failed Knock grows from 10 s to 10 minutes. Otherwise it stays 10 s.
   bool backs_off_hints = true;
   // For Agent: tells the members that this node takes its locks from the database.
@@ -179,7 +179,7 @@ struct NodeOptions {
   // For Server: gets the ids of the user events that a member held when this process joined, before
   // they are delivered. It is called at least once at the join, under the node's lock, so it must
   // neither block nor call the node.
-  std::function<void(const std::vector<Hash256>& ids)> on_join_history;
+  std::function<void(const std::vector<Hash256>& ids)> on_join_history{};
 };
 
 // What the node has counted since it started.
@@ -314,9 +314,9 @@ struct PingResult {
 using QueryId = Hash256;
 
 struct QueryParams {
-  std::string name;
-  std::string payload;
-  QueryFilter filter;
+  std::string name{};
+  std::string payload{};
+  QueryFilter filter{};
   std::chrono::milliseconds timeout{0};  // 0: gossip interval * 16 * digits(members)
   bool acks = true;
   int relays = 0;  // answers come also through so many others; at most 5

@@ -61,7 +61,7 @@ struct ProtocolOptions {
   int suspicion_confirmations = 3;
   // Local health score saturates here; interval and timeout are multiplied by score + 1.
   int health_score_max = 8;
-  LifeguardOptions lifeguard;
+  LifeguardOptions lifeguard{};
 
   // Who hears an accusation asks the accused itself, and what its host answers may end the
   // suspicion sooner. Off: experiments, as nodes before this did.
@@ -108,7 +108,7 @@ struct ProtocolOptions {
   int events_per_s = 4;
   // For an application that wants, of events of one name within this time, only the newest; zero
   // hands on every one.
-  Duration event_coalesce;
+  Duration event_coalesce{};
 
   // ---- memory -----------------------------------------------------------------------------------
   // How long the gone are shown, and how long their tombstones are kept: longer, since nodes drop
@@ -131,7 +131,7 @@ struct ProtocolOptions {
   // ---- outages ----------------------------------------------------------------------------------
   // A member that is frozen, cut off or down for at most this long is not declared dead. Real
   // failures then take longer than this to detect. Zero leaves it to the suspicion timers.
-  Duration outage_tolerance;
+  Duration outage_tolerance{};
 
   // A timer that comes later tells of a process that did not run.
   Duration late_max() const { return std::max(gossip_interval * 2, probe_timeout); }

@@ -73,8 +73,8 @@ struct SaidEvent {
 // tags match every one here, the value being a glob. Globs know `*` and `?`; there are no regular
 // expressions, whose cost their sender would choose.
 struct QueryFilter {
-  std::vector<std::string> names;
-  std::vector<Tag> tags;
+  std::vector<std::string> names{};
+  std::vector<Tag> tags{};
   friend bool operator==(const QueryFilter&, const QueryFilter&) = default;
 };
 

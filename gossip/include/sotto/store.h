@@ -15,17 +15,17 @@ namespace sotto {
 
 // Where they lie. `key` is read under the rules for secrets (file_rules.h).
 struct NodeFiles {
-  std::string ca;     // PEM: who may sign certificates
-  std::string cert;   // PEM: this node's
-  std::string key;    // PEM: its private key
-  std::string crl;    // PEM: revoked certificates; empty: no list
-  std::string store;  // URL of the database that holds the cluster's key: "sqlite:/…"
+  std::string ca{};     // PEM: who may sign certificates
+  std::string cert{};   // PEM: this node's
+  std::string key{};    // PEM: its private key
+  std::string crl{};    // PEM: revoked certificates; empty: no list
+  std::string store{};  // URL of the database that holds the cluster's key: "sqlite:/…"
   // Where the password of a database server's user lies: "file:/…", "credential:NAME", "env:NAME".
-  std::string store_password;
-  std::string state;  // folder of the boot number; made if it is missing (state_folder.h)
+  std::string store_password{};
+  std::string state{};  // folder of the boot number; made if it is missing (state_folder.h)
   // What wraps the key in the store: "file:/…" or another source of kek_source.h; empty: nothing,
   // and a wrapped key is refused. A variable is taken out of the environment.
-  std::string kek;
+  std::string kek{};
   // The key changes by schedule, led by the member of the lowest name: as sottod's
   // rotation.interval (0: never) and rotation.retire_after.
   std::chrono::milliseconds rotation_interval = std::chrono::hours(24 * 30);
