@@ -238,6 +238,7 @@ struct NodeView {
   absl::Status record_status;         // of the last attempt to store the cluster record
   // Living members that have not answered this node's topic traffic for 5 s, sorted.
   std::vector<std::string> unreachable_for_topics;
+  std::vector<std::string> too_old_for_prefixes{};  // always empty; programs may still name it
   // The rules of the limited groups. A call that this node's rule forbids fails with
   // PERMISSION_DENIED NOT_PERMITTED.
   GroupRules rules{};
