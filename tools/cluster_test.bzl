@@ -1,4 +1,4 @@
-"""A test that runs a shell script beside three copies of your daemon (docs/library-testing.md).
+"""A test that runs a shell script beside three copies of your daemon (docs/partition-tests.md).
 
 It replaces sh_test, which Bazel 9 has only through rules_shell.
 """

@@ -1,4 +1,4 @@
-"""Runs the partition recipe of docs/high-availability.md as an unprivileged user."""
+"""Runs the partition recipe of docs/partition-tests.md as an unprivileged user."""
 
 import os
 import shutil
