@@ -1,5 +1,5 @@
 // Changes a node's cluster keys, and passes keys between members through the KeyCourier
-// (decisions 0018 and 0028). Without a courier only SetKeys changes them, and no key is passed.
+// (docs/internals/rotation.md). Without a courier only SetKeys changes them, and no key is passed.
 //
 // Ownership: refers to the context, the cipher and the publisher; shares the courier.
 // Threads: the node's strand. Errors: a rejected key from a member is recorded as a refusal.

@@ -1,5 +1,4 @@
-// Key management of one node, without a thread or a clock (docs/internals/rotation.md, decision
-// 0028).
+// Key management of one node, without a thread or a clock (docs/internals/rotation.md).
 //
 // Each Step reads the key table, gives the node its key ring, stores what members sent, and works
 // toward what the orders and the schedule require. The last good ring stays in use whatever happens

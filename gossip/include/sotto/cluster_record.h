@@ -1,4 +1,4 @@
-// The cluster record: the CA-signed facts that every member must act on (decision 0028).
+// The cluster record: the CA-signed facts that every member must act on.
 //
 // The record holds the evictions (eviction.h) and entries. An entry is identified by its kind and
 // its subject, and the higher version replaces the lower one. Records therefore merge in any order.
@@ -40,7 +40,7 @@ absl::StatusOr<std::string> SignRecordEntry(const Credentials& authority, std::s
 
 class ClusterRecord {
  public:
-  // The kind that describes what an eviction requires (removal.h). It has room for every eviction.
+  // The kind that describes what an eviction requires. It has room for every eviction.
   static constexpr std::string_view kRemovalKind = "removal";
   // The limit for every other kind. A full kind keeps the entries with the highest versions.
   static constexpr size_t kEntriesPerKindMax = 256;

@@ -1,5 +1,5 @@
 // What a node asks of whoever keeps its keys while they change: which ones it holds, which may pass
-// to a member and how, and what it heard of keys that it lacks (decision 0018).
+// to a member and how, and what it heard of keys that it lacks (docs/internals/rotation.md).
 //
 // Wrapped keys are texts to the node: what a key-encryption key is, the keeper knows.
 // Threads: called on the node's strand, but for Begin and Stop; every method returns at once and
@@ -81,7 +81,7 @@ class KeyCourier {
   // A member says that an operator has removed this key: it is to open nothing here either.
   virtual void OnKeyRemoved(KeyId /*id*/, std::string_view /*member*/) {}
 
-  // ---- the cluster record and the key history (decision 0028) -----------------------------------
+  // ---- the cluster record and the key history ---------------------------------------------------
 
   // The cluster record: before the first stream, and after each change before any key passes.
   virtual void OnRecord(const ClusterRecord& /*record*/) {}

@@ -22,7 +22,9 @@ bool IsValidTopic(std::string_view topic);
 
 // A gap means that messages may be missing. It can also come when none is.
 enum class GapReason : uint8_t {
-  kOverflow,           // the sender dropped messages while it could not reach this node
+  // The sender dropped messages, or this node may have missed some: it was paused or cut off, a
+  // publisher came and went unseen, or a group rule changed.
+  kOverflow,
   kSenderGone,         // the sender died or left; nothing more comes until it returns
   kSenderRestarted,    // the sender's last messages before the restart may be lost
   kLateSubscription,   // the sender published before it knew of the subscription

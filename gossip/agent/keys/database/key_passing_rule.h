@@ -1,8 +1,8 @@
 // Decides whether a node may pass keys to members, given the orders in its key table.
 //
-// An order is an eviction or a reported leak (decision 0043). A node that lacks one could give a
-// key to a host that the order locks out. A node withholds its keys until the first kAllow.
-// KeyGossip::OfferTo enforces the result. Threads: a pure function.
+// An order is an eviction or a reported leak (docs/internals/rotation.md). A node that lacks one
+// could give a key to a host that the order locks out. A node withholds its keys until the first
+// kAllow. KeyGossip::OfferTo enforces the result. Threads: a pure function.
 #ifndef SOTTO_GOSSIP_AGENT_KEYS_DATABASE_KEY_PASSING_RULE_H_
 #define SOTTO_GOSSIP_AGENT_KEYS_DATABASE_KEY_PASSING_RULE_H_
 

@@ -1,4 +1,4 @@
-// Exchanges orders and labels between this node and its key table (decision 0043).
+// Exchanges orders and labels between this node and its key table (docs/internals/rotation.md).
 //
 // The node learns the table's orders before it uses the table's keys. It stores its own orders in
 // the transaction that stores a key. No reader can therefore get a key without its orders.

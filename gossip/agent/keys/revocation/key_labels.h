@@ -1,4 +1,4 @@
-// The rule that decides whether a key is safe (decision 0043).
+// The rule that decides whether a key is safe (docs/internals/rotation.md).
 //
 // An order is an eviction or a reported leak. A key's label lists the orders that its maker knew.
 // A key is fresh only if its label covers every known order. A key without a label covers none.

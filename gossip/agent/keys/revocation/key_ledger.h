@@ -1,5 +1,5 @@
 // What a node must remember about keys beyond its key table, and shares with members: the orders
-// and labels (decision 0043), the marks, the age of the active key, and the lineage.
+// and labels (docs/internals/rotation.md), the marks, the age of the active key, and the lineage.
 //
 // All but the lineage are stored in the file `key-history`. Times are Unix milliseconds.
 // Threads: every method from any thread. Only the constructor and Save block on the disk.
