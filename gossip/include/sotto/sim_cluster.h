@@ -14,7 +14,7 @@
 // both. Same seed, size and calls: the same run, on every machine; Report() names the seed.
 // Units: virtual time, in any std::chrono unit. Threads: none; use one cluster from one thread.
 // Errors: misuse, such as a node that does not exist, ends the process with a message and the seed.
-// Names are "n0", "n1", … For random faults, see Chaos in sim_cluster_chaos.h.
+// Names are "n0", "n1", … For random faults, see Chaos in testing.h.
 #ifndef SOTTO_GOSSIP_INCLUDE_SOTTO_SIM_CLUSTER_H_
 #define SOTTO_GOSSIP_INCLUDE_SOTTO_SIM_CLUSTER_H_
 
