@@ -122,8 +122,8 @@ void DescribeLockVoters(const AgentParts& parts, AgentStatus* out) {
     const auto member = std::ranges::find(out->view->members, name, &MemberInfo::name);
     const bool is_down = member != out->view->members.end() && !IsLiving(member->state);
     const bool fails_polls =
-        polled != health.voters.end() && (polled->verdict == lease::Verdict::kSilent ||
-                                          polled->verdict == lease::Verdict::kDiskFailed);
+        polled != health.voters.end() && (polled->code == lease::ReplyCode::kSilent ||
+                                          polled->code == lease::ReplyCode::kDiskFailed);
     if (is_down || fails_polls) out->failed_voters.push_back(name);
   }
   if (out->failed_voters.empty()) return;

@@ -12,7 +12,7 @@ namespace sotto {
 namespace {
 
 using lease::Outcome;
-using lease::Verdict;
+using lease::ReplyCode;
 
 constexpr size_t kProblemsShown = 8;
 
@@ -25,20 +25,20 @@ struct VoterWords {
   const char* problem = nullptr;
 };
 
-VoterWords WordsOf(Verdict verdict) {
-  switch (verdict) {
-    case Verdict::kSilent:
+VoterWords WordsOf(ReplyCode code) {
+  switch (code) {
+    case ReplyCode::kSilent:
       return {VoterState::kUnreachable, "does not answer"};
-    case Verdict::kNotVoter:
+    case ReplyCode::kNotVoter:
       return {VoterState::kLostState, "has lost its voter state"};
-    case Verdict::kChanging:
-    case Verdict::kStaleBallot:
+    case ReplyCode::kChanging:
+    case ReplyCode::kStaleBallot:
       return {VoterState::kChanging, "is in an unfinished change of the voters"};
-    case Verdict::kResetting:
+    case ReplyCode::kResetting:
       return {VoterState::kResetting, "is in an unfinished reset"};
-    case Verdict::kDiskFailed:
+    case ReplyCode::kDiskFailed:
       return {VoterState::kDiskFailed, "cannot write to its disk in time"};
-    case Verdict::kWaiting:
+    case ReplyCode::kWaiting:
       return {VoterState::kWaiting};
     default:
       return {VoterState::kVoting};
@@ -47,8 +47,8 @@ VoterWords WordsOf(Verdict verdict) {
 
 }  // namespace
 
-std::string_view VoterStateOf(Verdict verdict) {
-  return kVoterStateNames[static_cast<size_t>(WordsOf(verdict).state)];
+std::string_view VoterStateOf(ReplyCode code) {
+  return kVoterStateNames[static_cast<size_t>(WordsOf(code).state)];
 }
 
 VoterState ParseVoterState(std::string_view name) {
@@ -59,7 +59,7 @@ VoterState ParseVoterState(std::string_view name) {
 std::string DescribeVoterProblems(std::span<const lease::VoterStatus> voters) {
   std::vector<std::string> problems;
   for (const lease::VoterStatus& voter : voters) {
-    const char* problem = WordsOf(voter.verdict).problem;
+    const char* problem = WordsOf(voter.code).problem;
     if (problem != nullptr) problems.push_back(voter.name + " " + problem);
   }
   if (problems.size() > kProblemsShown) {
@@ -75,8 +75,8 @@ VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::V
   size_t working = 0;
   size_t need_reset = 0;
   for (const lease::VoterStatus& voter : voters) {
-    if (WordsOf(voter.verdict).problem == nullptr) ++working;
-    if (voter.verdict == Verdict::kResetting || voter.verdict == Verdict::kNotVoter) ++need_reset;
+    if (WordsOf(voter.code).problem == nullptr) ++working;
+    if (voter.code == ReplyCode::kResetting || voter.code == ReplyCode::kNotVoter) ++need_reset;
   }
   if (list.voters.empty() || need_reset >= list.majority()) return VotersState::kNeedsReset;
   return working >= list.majority() ? VotersState::kOk : VotersState::kNoMajority;

@@ -28,7 +28,7 @@ enum class VoterState : uint8_t {
   kUnknown,  // from a newer release
 };
 // The state's name in the API, such as "lost_state".
-std::string_view VoterStateOf(lease::Verdict verdict);
+std::string_view VoterStateOf(lease::ReplyCode code);
 VoterState ParseVoterState(std::string_view name);
 // "gw-2 does not answer, gw-3 cannot write to its disk". Voters without a problem are left out.
 std::string DescribeVoterProblems(std::span<const lease::VoterStatus> voters);

@@ -141,7 +141,7 @@ std::string EncodeMessage(const Message& message) {
   out.set_token(message.token);
   out.set_time_ms(ToMillis(message.time));
   out.set_ballot(message.ballot);
-  out.set_verdict(static_cast<uint32_t>(message.verdict));
+  out.set_code(static_cast<uint32_t>(message.code));
   out.set_voter_id(message.voter_id);
   out.set_had_voters(message.had_voters);
   PutWaitNames(message.wait_names, &out);
@@ -171,7 +171,7 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
   if (bytes.size() > kLeaseDatagramBytesMax ||
       !in.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) || in.kind() == 0 ||
       in.kind() > static_cast<uint32_t>(Kind::kHeldNames) ||
-      in.verdict() > static_cast<uint32_t>(Verdict::kStaleBallot)) {
+      in.code() > static_cast<uint32_t>(ReplyCode::kStaleBallot)) {
     return std::nullopt;
   }
   Message message{.kind = static_cast<Kind>(in.kind()),
@@ -182,7 +182,7 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
                   .token = in.token(),
                   .time = Duration::Millis(in.time_ms()),
                   .ballot = in.ballot(),
-                  .verdict = static_cast<Verdict>(in.verdict()),
+                  .code = static_cast<ReplyCode>(in.code()),
                   .voter_id = in.voter_id(),
                   .had_voters = in.had_voters(),
                   .wait_names = GetWaitNames(in, kWaitNamesPerPage),

@@ -333,7 +333,7 @@ void AwaitMovedHolders(World& world, size_t proposer) {
   for (const Instant limit = world.now() + kTtlMax; world.now() < limit;) {
     const Result result =
         world.Await(proposer, [](Machine& m, uint64_t op) { m.monitor().ListLeases(op); });
-    if (std::ranges::count(result.voters, Verdict::kWaiting, &VoterStatus::verdict) == 0) return;
+    if (std::ranges::count(result.voters, ReplyCode::kWaiting, &VoterStatus::code) == 0) return;
     world.RunFor(Duration::Millis(200));
   }
   world.Fail("the voters keep waiting");
@@ -562,7 +562,7 @@ void ExpectOneFailback(World& world, SteadyHolder& holder) {
   world.RunFor(Duration::Seconds(3));
   const Result listing =
       world.Await(0, [](Machine& m, uint64_t op) { m.monitor().ListLeases(op); });
-  if (std::ranges::count(listing.voters, Verdict::kSilent, &VoterStatus::verdict) > 0) {
+  if (std::ranges::count(listing.voters, ReplyCode::kSilent, &VoterStatus::code) > 0) {
     world.Fail("a distant voter is listed as unreachable");
   }
   const auto held = std::ranges::find(listing.leases, kLease, &HeldLease::name);

@@ -110,18 +110,18 @@ TEST(LimitedMessages, NoRuleAllowsForgettingOrTheMessagesOfIssuers) {
 // The only voter, "v", which has granted the lock "other" to "h".
 class LimitedVoterTest : public ::testing::Test {
  protected:
-  // Returns the verdict of the reply.
-  lease::Verdict Send(const lease::Message& message) {
+  // Returns the code of the reply.
+  lease::ReplyCode Send(const lease::Message& message) {
     machine_.OnLimitedMessage("w", message, GroupRule::ParseKnownItems(kWorkerRule));
-    lease::Verdict verdict = lease::Verdict::kSilent;
+    lease::ReplyCode code = lease::ReplyCode::kSilent;
     for (bool is_storing = true; is_storing;) {
       const lease::Machine::Output output = machine_.Run();
-      for (const lease::Outgoing& send : output.sends) verdict = send.message.verdict;
+      for (const lease::Outgoing& send : output.sends) code = send.message.code;
       is_storing = output.store.has_value();
       stored_ = output.store.value_or(stored_);
       if (is_storing) machine_.OnStored(true);
     }
-    return verdict;
+    return code;
   }
   static lease::Message Request(lease::Kind kind, const std::string& name, uint64_t token = 9) {
     return {.kind = kind,
@@ -149,7 +149,7 @@ TEST_F(LimitedVoterTest, NoMessageKindChangesTheListOrAnotherLock) {
           lease::VoterList{.rank = {1, 1}, .voters = {{"w", 2}}, .lineages = {lineage}};
       const bool is_answered = kind == lease::Kind::kRelease || kind == lease::Kind::kStatus ||
                                kind == lease::Kind::kGrants;
-      EXPECT_EQ(Send(message) != lease::Verdict::kSilent, is_answered) << number;
+      EXPECT_EQ(Send(message) != lease::ReplyCode::kSilent, is_answered) << number;
       message.holder = 7;  // as if the sender had learned the ID of h's grant
       Send(message);
       ASSERT_EQ(lease::EncodeState(stored_), before) << number;
@@ -158,10 +158,11 @@ TEST_F(LimitedVoterTest, NoMessageKindChangesTheListOrAnotherLock) {
 }
 
 TEST_F(LimitedVoterTest, AllowedLocksExhaustNeitherTheTokensNorTheTable) {
-  EXPECT_EQ(Send(Request(lease::Kind::kRenew, "own", uint64_t{1} << 60)), lease::Verdict::kSilent);
+  EXPECT_EQ(Send(Request(lease::Kind::kRenew, "own", uint64_t{1} << 60)),
+            lease::ReplyCode::kSilent);
   size_t granted = 0;
   for (size_t i = 0; i < lease::kNamesMax; ++i) {
-    if (Send(Request(lease::Kind::kRenew, "own" + std::to_string(i))) == lease::Verdict::kYes)
+    if (Send(Request(lease::Kind::kRenew, "own" + std::to_string(i))) == lease::ReplyCode::kYes)
       ++granted;
   }
   EXPECT_EQ(granted, lease::kApplicationNamesMax);
@@ -169,22 +170,22 @@ TEST_F(LimitedVoterTest, AllowedLocksExhaustNeitherTheTokensNorTheTable) {
 
 TEST_F(LimitedVoterTest, AVoterThatIsFarBehindAcceptsARepeatedRequest) {
   const lease::Message request = Request(lease::Kind::kAcquire, "own", uint64_t{1} << 21);
-  EXPECT_EQ(Send(request), lease::Verdict::kSilent);
-  EXPECT_EQ(Send(request), lease::Verdict::kYes);
+  EXPECT_EQ(Send(request), lease::ReplyCode::kSilent);
+  EXPECT_EQ(Send(request), lease::ReplyCode::kYes);
 }
 
 TEST_F(LimitedVoterTest, ATokenMayJumpToTheClockButNotFarBeyondIt) {
   constexpr uint64_t kSeconds = 100'000'000;
   machine_.set_time_of_day([] { return lease::kTokenEpochUnixMs + int64_t{kSeconds} * 1'000; });
-  EXPECT_EQ(Send(Request(lease::Kind::kAcquire, "own", kSeconds)), lease::Verdict::kYes);
-  EXPECT_EQ(Send(Request(lease::Kind::kAcquire, "own2", 2 * kSeconds)), lease::Verdict::kSilent);
+  EXPECT_EQ(Send(Request(lease::Kind::kAcquire, "own", kSeconds)), lease::ReplyCode::kYes);
+  EXPECT_EQ(Send(Request(lease::Kind::kAcquire, "own2", 2 * kSeconds)), lease::ReplyCode::kSilent);
 }
 
 TEST_F(LimitedVoterTest, ALimitedHostsClockDoesNotCount) {
   lease::Message query = Request(lease::Kind::kQuery, "own");
   query.unix_ms = lease::kTokenEpochUnixMs + 5'000;
   machine_.set_time_of_day([] { return lease::kTokenEpochUnixMs + 900'000; });
-  ASSERT_EQ(Send(query), lease::Verdict::kYes);
+  ASSERT_EQ(Send(query), lease::ReplyCode::kYes);
   machine_.holder().Acquire(1, "job", lease::kTtlMin, {});
   EXPECT_EQ(machine_.Run().store.value().grants.at("job").token, 900U);
 }

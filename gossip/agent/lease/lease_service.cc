@@ -72,7 +72,7 @@ std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health)
   for (const lease::VoterStatus& voter : health.voters) {
     if (voter.delays_all_names) {
       wait = std::max(wait, voter.wait);
-    } else if (voter.verdict == lease::Verdict::kYes || voter.verdict == lease::Verdict::kWaiting) {
+    } else if (voter.code == lease::ReplyCode::kYes || voter.code == lease::ReplyCode::kWaiting) {
       ++granting;
     }
   }
@@ -343,7 +343,7 @@ std::map<std::string, std::string> LeaseService::VoterStatesFor(const std::strin
   if (const auto survey = ask ? Survey() : std::nullopt) health.voters = survey->voters;
   std::map<std::string, std::string> states;
   for (const lease::VoterStatus& voter : health.voters) {
-    states[voter.name] = VoterStateOf(voter.verdict);
+    states[voter.name] = VoterStateOf(voter.code);
   }
   return states;
 }

@@ -40,12 +40,12 @@ Outcome OutcomeOf(const Round& round, const StoredState& state) {
   if (list.voters.empty()) {
     return list.exists() || state.had_voters ? Outcome::kNeedsReset : Outcome::kNoVoters;
   }
-  const size_t held = round.Count(Verdict::kHeld);
-  const size_t waiting = round.Count(Verdict::kWaiting);
-  const size_t full = round.Count(Verdict::kFull);
+  const size_t held = round.Count(ReplyCode::kHeld);
+  const size_t waiting = round.Count(ReplyCode::kWaiting);
+  const size_t full = round.Count(ReplyCode::kFull);
   // A collision ends the round early, so a silent voter may only be waiting for its disk.
   if (round.request().kind == Kind::kAcquire && held > 0) return Outcome::kHeld;
-  if (round.Count(Verdict::kYes) + held + waiting + full < list.majority()) {
+  if (round.Count(ReplyCode::kYes) + held + waiting + full < list.majority()) {
     return Outcome::kNoMajority;
   }
   return held > 0 ? Outcome::kHeld : waiting > 0 ? Outcome::kWaiting : Outcome::kFull;
@@ -199,7 +199,7 @@ void Holder::OnVote(Session& session, const std::string& from, const Message& re
   if (kind == Kind::kQuery) {
     session.grant.token = std::max(session.grant.token, reply.token);
     session.reported.erase(from);
-    if (reply.verdict == Verdict::kYes) {
+    if (reply.code == ReplyCode::kYes) {
       session.rival_round_trip = std::max(session.rival_round_trip, reply.time);
     }
   }
@@ -210,11 +210,11 @@ void Holder::OnVote(Session& session, const std::string& from, const Message& re
   session.rival_priority = std::max(session.rival_priority, reply.priority);
   if (round.HasMajority()) return OnMajority(session);
   if (kind != Kind::kQuery && kind != Kind::kAcquire) return;
-  const size_t refusals =
-      round.Count(Verdict::kHeld) + round.Count(Verdict::kWaiting) + round.Count(Verdict::kFull);
+  const size_t refusals = round.Count(ReplyCode::kHeld) + round.Count(ReplyCode::kWaiting) +
+                          round.Count(ReplyCode::kFull);
   if (refusals > round.size() / 2) return OnFailedRound(session);
   // If a voter is down, two rivals can each hold half of the other votes.
-  if (kind == Kind::kAcquire && reply.verdict == Verdict::kHeld) {
+  if (kind == Kind::kAcquire && reply.code == ReplyCode::kHeld) {
     round.set_end(std::min(round.end(),
                            ctx_.now + CollisionTimeout() + kCollisionTimeout * session.collisions));
   }

@@ -121,17 +121,17 @@ bool ListChanger::NeedsOldMajority() const {
          phase_ == Phase::kAccept;
 }
 
-Verdict ListChanger::EffectiveVerdict(const std::string& from, const Message& reply) const {
+ReplyCode ListChanger::EffectiveCode(const std::string& from, const Message& reply) const {
   if (phase_ == Phase::kSettle) {
     // No holder moves to a list that comes from a reset.
-    const bool follows_reset = reply.verdict == Verdict::kWaiting && voter_.list().rank.epoch == 0;
-    if (follows_reset || reply.verdict == Verdict::kChanging) return Verdict::kYes;
+    const bool follows_reset = reply.code == ReplyCode::kWaiting && voter_.list().rank.epoch == 0;
+    if (follows_reset || reply.code == ReplyCode::kChanging) return ReplyCode::kYes;
   }
   if (phase_ == Phase::kTestOldDisks) {
     const NamedVoter* voter = voter_.list().Find(from);
-    if (voter == nullptr || voter->id != reply.voter_id) return Verdict::kNotVoter;
+    if (voter == nullptr || voter->id != reply.voter_id) return ReplyCode::kNotVoter;
   }
-  return reply.verdict;
+  return reply.code;
 }
 
 void ListChanger::Prepare() {
@@ -148,15 +148,15 @@ void ListChanger::Prepare() {
 
 void ListChanger::OnReply(const std::string& from, const Message& reply) {
   if (phase_ == Phase::kIdle) return;
-  const Verdict verdict = EffectiveVerdict(from, reply);
-  if (!round_.Take(from, {.round = reply.round, .time = reply.time, .verdict = verdict})) return;
+  const ReplyCode code = EffectiveCode(from, reply);
+  if (!round_.Take(from, {.round = reply.round, .time = reply.time, .code = code})) return;
   // A holder can move only to the direct successor of its list, so it gets the time to do that.
-  if (verdict == Verdict::kWaiting) round_.set_end(ctx_.now + phase_timeout_);
-  if (reply.verdict == Verdict::kStaleBallot) {
+  if (code == ReplyCode::kWaiting) round_.set_end(ctx_.now + phase_timeout_);
+  if (reply.code == ReplyCode::kStaleBallot) {
     highest_ballot_ = std::max(highest_ballot_, reply.ballot);
     return Retry();
   }
-  if (verdict != Verdict::kYes) return;
+  if (code != ReplyCode::kYes) return;
   // A member that has lost its disk since its first reply has also lost its min_generation.
   const bool sets_minimum = phase_ == Phase::kSetMinGeneration || phase_ == Phase::kConfirm;
   if (sets_minimum && ids_.try_emplace(from, reply.voter_id).first->second != reply.voter_id) {
@@ -164,7 +164,8 @@ void ListChanger::OnReply(const std::string& from, const Message& reply) {
   }
   OnYes(from, reply);
   round_.set_end(ctx_.now + phase_timeout_);
-  if (round_.Count(Verdict::kYes) >= (NeedsOldMajority() ? round_.size() / 2 + 1 : round_.size())) {
+  if (round_.Count(ReplyCode::kYes) >=
+      (NeedsOldMajority() ? round_.size() / 2 + 1 : round_.size())) {
     OnEnoughReplies();
   }
 }
@@ -180,7 +181,7 @@ void ListChanger::OnLimitedReply(const std::string& from, const Message& reply) 
   OnReply(from, {.kind = Kind::kReply,
                  .round = reply.round,
                  .ballot = std::min(reply.ballot, kLimitedBallotMax),
-                 .verdict = reply.verdict == Verdict::kWaiting ? Verdict::kSilent : reply.verdict,
+                 .code = reply.code == ReplyCode::kWaiting ? ReplyCode::kSilent : reply.code,
                  .voter_id = reply.voter_id,
                  .had_voters = reply.had_voters || (reply.list && reply.list->exists())});
 }
@@ -350,7 +351,7 @@ void ListChanger::OnTime() {
   if (phase_ == Phase::kBackoff) return Identify();
   if (phase_ == Phase::kInstall) return Finish(Outcome::kUnfinished);
   if (!NeedsOldMajority()) return Finish(Outcome::kNoAnswer);
-  Finish(round_.Count(Verdict::kResetting) > 0 ? Outcome::kNeedsReset : Outcome::kNoMajority);
+  Finish(round_.Count(ReplyCode::kResetting) > 0 ? Outcome::kNeedsReset : Outcome::kNoMajority);
 }
 
 Instant ListChanger::NextWake() const {

@@ -78,7 +78,7 @@ class ListChanger {
   void OnIdentified();
   void Prepare();
   bool NeedsOldMajority() const;
-  Verdict EffectiveVerdict(const std::string& from, const Message& reply) const;
+  ReplyCode EffectiveCode(const std::string& from, const Message& reply) const;
   void OnYes(const std::string& from, const Message& reply);
   void OnEnoughReplies();
   void OnChosen();

@@ -31,8 +31,8 @@ bool Monitor::IsInvolved() const { return ctx_.now < used_until_ || voter_.list(
 bool Monitor::HasMajority(int unanswered_max) const {
   size_t working = 0;
   for (const auto& [name, polled] : polled_) {
-    const Verdict verdict = polled.status.verdict;
-    const bool works = verdict == Verdict::kYes || verdict == Verdict::kWaiting;
+    const ReplyCode code = polled.status.code;
+    const bool works = code == ReplyCode::kYes || code == ReplyCode::kWaiting;
     if (works && polled.unanswered <= unanswered_max) ++working;
   }
   return working >= voter_.list().majority();
@@ -42,9 +42,9 @@ std::vector<std::string> Monitor::RestorableVoters() const {
   std::vector<std::string> names;
   size_t answered = 0;  // the replies say whether this host's restoration is paused
   for (const auto& [name, polled] : polled_) {
-    const bool is_lost = polled.status.verdict == Verdict::kNotVoter;
+    const bool is_lost = polled.status.code == ReplyCode::kNotVoter;
     if (!is_lost && polled.answered_round != 0) ++answered;
-    if (!is_lost || voter_.IsRestorationPaused(name, polled.verdict_since)) continue;
+    if (!is_lost || voter_.IsRestorationPaused(name, polled.code_since)) continue;
     if (name != ctx_.self || ctx_.now >= own_pause_ends_) names.push_back(name);
   }
   if (answered < voter_.list().majority() || !HasMajority(1)) names.clear();
@@ -67,9 +67,9 @@ void Monitor::Poll() {
   const VoterList& list = voter_.list();
   for (const NamedVoter& voter : list.voters) {
     Polled& polled =
-        polled_.try_emplace(voter.name, Polled{{voter.name, Verdict::kYes}}).first->second;
+        polled_.try_emplace(voter.name, Polled{{voter.name, ReplyCode::kYes}}).first->second;
     polled.unanswered = std::min(polled.unanswered + 1, kUnansweredMax);
-    if (polled.unanswered == kUnansweredMax) polled.status = {voter.name, Verdict::kSilent};
+    if (polled.unanswered == kUnansweredMax) polled.status = {voter.name, ReplyCode::kSilent};
     ctx_.Send(voter.name, {.kind = Kind::kStatus, .round = poll_round_, .rank = list.rank});
   }
   if (MissesList()) list_requests_ = std::min(list_requests_ + 1, kUnansweredMax);
@@ -138,8 +138,8 @@ void Monitor::EndListing() {
     if (reading.status.name.empty()) continue;
     result.voters.push_back(reading.status);
     result.is_awaited |= reading.is_awaited;
-    const Verdict verdict = reading.status.verdict;
-    if (verdict == Verdict::kSilent || verdict == Verdict::kNotVoter) ++unknown;
+    const ReplyCode code = reading.status.code;
+    if (code == ReplyCode::kSilent || code == ReplyCode::kNotVoter) ++unknown;
   }
   for (const auto& [key, lease] : std::exchange(leases_, {})) {
     if (lease.votes + unknown < result.list.majority()) continue;
@@ -171,21 +171,20 @@ void Monitor::OnPollReply(const std::string& from, const Message& reply) {
   if (found == polled_.end() || poll_round_ - reply.round >= uint64_t{kUnansweredMax}) return;
   Polled& polled = found->second;
   if (reply.round < polled.answered_round) return;
-  polled = {
-      .status = {from, reply.verdict, reply.time},
-      .usage = reply.usage,
-      .answered_round = reply.round,
-      .answered_at = ctx_.now,
-      .verdict_since = reply.verdict == polled.status.verdict ? polled.verdict_since : ctx_.now};
+  polled = {.status = {from, reply.code, reply.time},
+            .usage = reply.usage,
+            .answered_round = reply.round,
+            .answered_at = ctx_.now,
+            .code_since = reply.code == polled.status.code ? polled.code_since : ctx_.now};
   polled.status.delays_all_names =
-      reply.verdict == Verdict::kWaiting && !reply.wait_names && !voter_.list().wait_names;
+      reply.code == ReplyCode::kWaiting && !reply.wait_names && !voter_.list().wait_names;
   if (reply.ballot != 0) own_pause_ends_ = ctx_.now + kStatusInterval * kUnansweredMax;
   if (HasMajority(0)) is_unconfirmed_ = false;
 }
 
 // The pages of a round can arrive in any order. They count once none is missing.
 void Monitor::OnPage(Reading& reading, const Message& reply) {
-  reading.status = {reading.status.name, reply.verdict, reply.time};
+  reading.status = {reading.status.name, reply.code, reply.time};
   reading.is_awaited = reply.is_awaited;
   if (reading.received.size() <= kNamesMax) reading.received[reply.name] = reply;
   std::vector<GrantInfo> grants;

@@ -51,7 +51,7 @@ class Monitor {
     std::optional<Usage> usage{};
     uint64_t answered_round = 0;  // 0: no reply yet
     Instant answered_at{};
-    Instant verdict_since{};
+    Instant code_since{};
   };
   struct Reading {
     VoterStatus status;

@@ -25,13 +25,13 @@ void NameFetcher::AskFrom(uint32_t first_hash) {
 }
 
 void NameFetcher::OnReply(const std::string& from, const Message& reply) {
-  if (!is_fetching_ || reply.verdict != Verdict::kYes || !reply.wait_names) return;
+  if (!is_fetching_ || reply.code != ReplyCode::kYes || !reply.wait_names) return;
   if (!round_.Take(from, reply)) return;
   const NameWaits& page = *reply.wait_names;
   for (const auto& [hash, wait] : page) AddWait(hash, wait, names_);
   if (page.size() == kWaitNamesPerPage)
     complete_until_ = std::min(complete_until_, page.rbegin()->first);
-  if (round_.Count(Verdict::kYes) < voter_.previous_list().majority()) return;
+  if (round_.Count(ReplyCode::kYes) < voter_.previous_list().majority()) return;
   if (complete_until_ != UINT32_MAX) return AskFrom(complete_until_ + 1);
   is_fetching_ = false;
   voter_.LimitWaitTo(std::exchange(names_, {}));

@@ -53,7 +53,7 @@ void Round::ResendIfDue(Context& ctx) {
   next_send_ = ctx.now + kResendInterval;
   for (size_t tried = 0, sent = 0; tried < targets_.size() && sent < kSendsAtOnce; ++tried) {
     const VoterStatus& target = targets_[next_target_++ % targets_.size()];
-    if (target.verdict == Verdict::kYes) continue;
+    if (target.code == ReplyCode::kYes) continue;
     ctx.Send(target.name, request_);
     ++sent;
   }
@@ -62,23 +62,23 @@ void Round::ResendIfDue(Context& ctx) {
 bool Round::Take(const std::string& from, const Message& reply) {
   if (reply.round != request_.round) return false;
   for (VoterStatus& target : targets_) {
-    if (target.name != from || target.verdict == Verdict::kYes) continue;
-    target.verdict = reply.verdict;
+    if (target.name != from || target.code == ReplyCode::kYes) continue;
+    target.code = reply.code;
     target.wait = reply.time;
     return true;
   }
   return false;
 }
 
-size_t Round::Count(Verdict verdict) const {
+size_t Round::Count(ReplyCode code) const {
   return static_cast<size_t>(std::count_if(targets_.begin(), targets_.end(),
-                                           [&](const auto& t) { return t.verdict == verdict; }));
+                                           [&](const auto& t) { return t.code == code; }));
 }
 
 std::vector<VoterStatus> Round::Missing() const {
   std::vector<VoterStatus> missing;
   for (const VoterStatus& target : targets_) {
-    if (target.verdict != Verdict::kYes) missing.push_back(target);
+    if (target.code != ReplyCode::kYes) missing.push_back(target);
   }
   return missing;
 }

@@ -69,8 +69,8 @@ class Round {
   Instant NextWake() const { return next_send_ < end_ ? next_send_ : end_; }
 
   size_t size() const { return targets_.size(); }
-  size_t Count(Verdict verdict) const;
-  bool HasMajority() const { return Count(Verdict::kYes) > size() / 2; }
+  size_t Count(ReplyCode code) const;
+  bool HasMajority() const { return Count(ReplyCode::kYes) > size() / 2; }
   // The targets that have not said yes.
   std::vector<VoterStatus> Missing() const;
 

@@ -103,7 +103,7 @@ inline bool IsMajorityIn(const std::vector<std::string>& voters, const std::set<
   return count > voters.size() / 2;
 }
 
-// The numbers of Kind and Verdict are sent on the wire.
+// The numbers of Kind and ReplyCode are sent on the wire.
 enum class Kind : uint8_t {
   kReply = 1,
   kList = 2,       // the sender's list; a receiver with a later list sends that back
@@ -123,7 +123,7 @@ enum class Kind : uint8_t {
   kHeldNames = 16,  // to a voter of the previous list: which hashes from `token` on were in use?
 };
 
-enum class Verdict : uint8_t {
+enum class ReplyCode : uint8_t {
   kSilent = 0,  // no reply
   kYes = 1,
   kHeld = 2,         // another holder has the lease, or has had this token
@@ -165,7 +165,7 @@ struct Message {
   uint64_t token = 0;   // in a reply: the highest that the voter knows
   Duration time;        // the TTL; in a reply: how long until the voter can grant
   uint64_t ballot = 0;  // in a reply to kStatus: 1 if the requester's restoration is paused
-  Verdict verdict = Verdict::kSilent;
+  ReplyCode code = ReplyCode::kSilent;
   uint64_t voter_id = 0;
   std::vector<GrantInfo> grants;
   std::optional<VoterList> list;      // a list that is in force
@@ -238,7 +238,7 @@ struct Peer {
 
 struct VoterStatus {
   std::string name;
-  Verdict verdict = Verdict::kSilent;
+  ReplyCode code = ReplyCode::kSilent;
   Duration wait;                  // for kWaiting
   bool delays_all_names = false;  // for kWaiting
 };

@@ -48,7 +48,7 @@ Voter::Voter(Context& ctx, const TokenClock& clock, StoredState state)
 }
 
 Instant Voter::changing_since() const {
-  return VotingState() == Verdict::kChanging ? changing_since_ : Instant::Never();
+  return VotingState() == ReplyCode::kChanging ? changing_since_ : Instant::Never();
 }
 
 // With many names, a new list frees a lease that nobody renews after the longest TTL in use. Such a
@@ -68,7 +68,7 @@ bool Voter::IsRestorationPaused(const std::string& member, Instant lost_by) cons
 }
 
 void Voter::Adopt(const VoterList& list) {
-  const bool was_voter = VotingState() != Verdict::kNotVoter;
+  const bool was_voter = VotingState() != ReplyCode::kNotVoter;
   retired_names_ = was_voter && list.rank == state_.list.rank.Next() ? NamesInUse() : WaitNames();
   wait_names_ = list.wait_names;
   backoff_.OnNewList(state_.list, list, ctx_.now);
@@ -88,13 +88,13 @@ void Voter::Adopt(const VoterList& list) {
 
 void Voter::OnRequest(const std::string& from, const Message& request) {
   Message reply{.kind = Kind::kReply, .round = request.round, .name = request.name};
-  reply.verdict = Decide(from, request, &reply);
-  if (reply.verdict == Verdict::kSilent) return SendList(from);
+  reply.code = Decide(from, request, &reply);
+  if (reply.code == ReplyCode::kSilent) return SendList(from);
   reply.voter_id = state_.id;
   if (request.kind == Kind::kQuery || request.kind == Kind::kStatus) reply.unix_ms = ctx_.unix_ms();
   if (request.kind == Kind::kGrants) return SendPages(from, request, std::move(reply));
   uint64_t needed = 0;
-  if (reply.verdict == Verdict::kYes && IsPromise(request.kind)) {
+  if (reply.code == ReplyCode::kYes && IsPromise(request.kind)) {
     const auto grant = running_.find(request.name);
     needed = std::max(promise_version_, grant == running_.end() ? 0 : grant->second.version);
     if (request.kind != Kind::kRenew) needed = std::max(needed, ballot_version_);
@@ -102,7 +102,7 @@ void Voter::OnRequest(const std::string& from, const Message& request) {
   if (needed <= stored_version_) return ctx_.Send(from, std::move(reply));
   if (disk_.IsStalled(ctx_.now)) {  // the real reply can still follow
     Message notice = reply;
-    notice.verdict = Verdict::kDiskFailed;
+    notice.code = ReplyCode::kDiskFailed;
     ctx_.Send(from, std::move(notice));
   }
   if (held_back_.size() < kHeldBackMax) held_back_.push_back({needed, {from, std::move(reply)}});
@@ -143,45 +143,45 @@ void Voter::OnLimitedRequest(const std::string& from, Message request) {
 }
 
 // kSilent: the two hosts have different lists, and must exchange them first.
-Verdict Voter::Decide(const std::string& from, const Message& request, Message* reply) {
+ReplyCode Voter::Decide(const std::string& from, const Message& request, Message* reply) {
   const bool is_same_list = request.rank == list().rank;
   switch (request.kind) {
     case Kind::kQuery:
-      return is_same_list ? OnQuery(from, request, reply) : Verdict::kSilent;
+      return is_same_list ? OnQuery(from, request, reply) : ReplyCode::kSilent;
     case Kind::kAcquire:
-      return is_same_list ? OnAcquire(from, request, reply) : Verdict::kSilent;
+      return is_same_list ? OnAcquire(from, request, reply) : ReplyCode::kSilent;
     case Kind::kRenew:
-      return is_same_list ? OnRenew(from, request, reply) : Verdict::kSilent;
+      return is_same_list ? OnRenew(from, request, reply) : ReplyCode::kSilent;
     case Kind::kRelease:
       return OnRelease(request);
     case Kind::kHandOver:
-      if (list().rank <= request.rank) return Verdict::kSilent;
-      return HasLaterRival(request) ? Verdict::kHeld : Verdict::kYes;
+      if (list().rank <= request.rank) return ReplyCode::kSilent;
+      return HasLaterRival(request) ? ReplyCode::kHeld : ReplyCode::kYes;
     case Kind::kStatus:
       reply->ballot = IsRestorationPaused(from, ctx_.now) ? 1 : 0;  // that host cannot know it
       [[fallthrough]];
     case Kind::kGrants:
-      return is_same_list ? OnStatus(request, reply) : Verdict::kSilent;
+      return is_same_list ? OnStatus(request, reply) : ReplyCode::kSilent;
     case Kind::kIdentify:
       return OnIdentify(from, request, reply);
     case Kind::kPrepare:
     case Kind::kAccept:
-      return is_same_list ? OnBallot(request, reply) : Verdict::kSilent;
+      return is_same_list ? OnBallot(request, reply) : ReplyCode::kSilent;
     case Kind::kSetMinGeneration:
       return OnSetMinGeneration(request, reply);
     case Kind::kHeldNames:
-      return is_same_list ? OnHeldNames(request, reply) : Verdict::kSilent;
+      return is_same_list ? OnHeldNames(request, reply) : ReplyCode::kSilent;
     case Kind::kInstall:
-      return is_same_list ? Verdict::kYes : Verdict::kSilent;
+      return is_same_list ? ReplyCode::kYes : ReplyCode::kSilent;
     default:
-      return Verdict::kSilent;
+      return ReplyCode::kSilent;
   }
 }
 
-Verdict Voter::OnQuery(const std::string& from, const Message& request, Message* reply) {
+ReplyCode Voter::OnQuery(const std::string& from, const Message& request, Message* reply) {
   const Instant next_query_by = ctx_.now + kPriorityLasts + ReplyWait({}, ctx_.round_trip(from));
   awaited_until_ = std::max(awaited_until_, next_query_by);
-  if (VotingState() != Verdict::kYes) return VotingState();
+  if (VotingState() != ReplyCode::kYes) return VotingState();
   const bool has_room = MakeRoom(request.name);  // it may raise the floor
   reply->token = HighestToken(request.name);
   reply->time = WaitLeftFor(request.name);
@@ -196,11 +196,11 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
     if (request.priority > reply->priority) {
       running_[request.name].preferred = {from, request.priority, next_query_by};
     }
-    return Verdict::kHeld;
+    return ReplyCode::kHeld;
   }
-  if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
-  if (ExceedsApplicationLimit(request)) return Verdict::kFull;
-  if (!has_room || IsRoomReserved(request)) return Verdict::kFull;
+  if (WaitLeftFor(request.name) > Duration()) return ReplyCode::kWaiting;
+  if (ExceedsApplicationLimit(request)) return ReplyCode::kFull;
+  if (!has_room || IsRoomReserved(request)) return ReplyCode::kFull;
   // COMPAT(0.9.0): that holder only adds 1 to the highest reply, and asks for no further clocks.
   if (request.unix_ms == 0 && clock_.MembersToAsk(list()).empty()) {
     reply->token = std::max(reply->token + 1, clock_.LowestToken(list())) - 1;
@@ -208,27 +208,27 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
   if (reply->priority > 0) {  // the sender derives that waiter's head start from this
     reply->time = std::min(ctx_.round_trip(running_[request.name].preferred.member), kRoundTripMax);
   }
-  return Verdict::kYes;
+  return ReplyCode::kYes;
 }
 
-Verdict Voter::OnAcquire(const std::string& from, const Message& request, Message* reply) {
-  if (VotingState() != Verdict::kYes) return VotingState();
-  if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
+ReplyCode Voter::OnAcquire(const std::string& from, const Message& request, Message* reply) {
+  if (VotingState() != ReplyCode::kYes) return VotingState();
+  if (WaitLeftFor(request.name) > Duration()) return ReplyCode::kWaiting;
   if (const StoredGrant* grant = FindLive(request.name)) {
     if (grant->holder == request.holder) return RecordGrant(from, request);
     reply->grants = {Describe(request.name, *grant)};
-    return Verdict::kHeld;
+    return ReplyCode::kHeld;
   }
-  if (request.token <= HighestToken(request.name)) return Verdict::kHeld;
-  return IsRoomReserved(request) ? Verdict::kFull : RecordGrant(from, request);
+  if (request.token <= HighestToken(request.name)) return ReplyCode::kHeld;
+  return IsRoomReserved(request) ? ReplyCode::kFull : RecordGrant(from, request);
 }
 
 // The sender held the lease when it sent this, so a rival with a token up to its own cannot win.
 // A voter that missed the grant, or is new, can therefore accept the renewal.
-Verdict Voter::OnRenew(const std::string& from, const Message& request, Message* reply) {
-  if (VotingState() != Verdict::kYes && !MayRenewDuringChange(request)) return VotingState();
-  const Verdict verdict = HasLaterRival(request) ? Verdict::kHeld : RecordGrant(from, request);
-  if (verdict != Verdict::kYes) return verdict;
+ReplyCode Voter::OnRenew(const std::string& from, const Message& request, Message* reply) {
+  if (VotingState() != ReplyCode::kYes && !MayRenewDuringChange(request)) return VotingState();
+  const ReplyCode code = HasLaterRival(request) ? ReplyCode::kHeld : RecordGrant(from, request);
+  if (code != ReplyCode::kYes) return code;
   // The handover has excluded all rivals under earlier lists, and the grant protects the sender.
   if (WaitLeftFor(request.name) > Duration() && moved_.size() < kNamesMax)
     moved_.insert(request.name);
@@ -241,14 +241,14 @@ Verdict Voter::OnRenew(const std::string& from, const Message& request, Message*
         {HolderChange::Type::kAcquired, Describe(request.name, state_.grants[request.name])});
     running.has_won = true;
   }
-  return Verdict::kYes;
+  return ReplyCode::kYes;
 }
 
-Verdict Voter::RecordGrant(const std::string& member, const Message& request) {
-  if (ExceedsApplicationLimit(request) || !MakeRoom(request.name)) return Verdict::kFull;
+ReplyCode Voter::RecordGrant(const std::string& member, const Message& request) {
+  if (ExceedsApplicationLimit(request) || !MakeRoom(request.name)) return ReplyCode::kFull;
   StoredGrant& grant = state_.grants[request.name];
   Running& running = running_[request.name];
-  if (running.released == request.holder) return Verdict::kHeld;
+  if (running.released == request.holder) return ReplyCode::kHeld;
   if (grant.holder != request.holder) {
     // A grant that is replaced before its expiry was released, but this voter missed the release.
     ReportEnd(request.name, FindLive(request.name) ? HolderChange::Type::kReleased
@@ -261,13 +261,13 @@ Verdict Voter::RecordGrant(const std::string& member, const Message& request) {
   grant.user = request.user;
   running.expires = ctx_.now + grant.ttl;
   ArmSweep();
-  return Verdict::kYes;
+  return ReplyCode::kYes;
 }
 
-Verdict Voter::OnRelease(const Message& request) {
+ReplyCode Voter::OnRelease(const Message& request) {
   const auto found = state_.grants.find(request.name);
-  if (found == state_.grants.end()) return Verdict::kYes;
-  if (found->second.holder != request.holder) return Verdict::kYes;
+  if (found == state_.grants.end()) return ReplyCode::kYes;
+  if (found->second.holder != request.holder) return ReplyCode::kYes;
   ReportEnd(request.name, HolderChange::Type::kReleased);
   found->second = {.highest = found->second.highest};
   ++version_;
@@ -276,10 +276,10 @@ Verdict Voter::OnRelease(const Message& request) {
   for (const std::string& waiter : std::exchange(running.waiters, {})) {
     ctx_.Send(waiter, {.kind = Kind::kFreed, .name = request.name});
   }
-  return Verdict::kYes;
+  return ReplyCode::kYes;
 }
 
-Verdict Voter::OnStatus(const Message& request, Message* reply) {
+ReplyCode Voter::OnStatus(const Message& request, Message* reply) {
   for (auto it = state_.grants.upper_bound(request.name);
        request.kind == Kind::kGrants && it != state_.grants.end() &&
        reply->grants.size() < kGrantsPerPage;
@@ -288,7 +288,7 @@ Verdict Voter::OnStatus(const Message& request, Message* reply) {
   }
   reply->is_awaited = request.kind == Kind::kGrants && ctx_.now < awaited_until_;
   reply->time = WaitLeft();
-  if (VotingState() != Verdict::kYes) return VotingState();
+  if (VotingState() != ReplyCode::kYes) return VotingState();
   if (request.kind == Kind::kStatus) reply->usage = HighUsage();
   Duration shortest = kTtlMax;
   for (const auto& [name, grant] : state_.grants) {
@@ -296,35 +296,36 @@ Verdict Voter::OnStatus(const Message& request, Message* reply) {
   }
   reply->write_limit = shortest / kWritesPerTtl;
   if (disk_.NeedsTestWrite(ctx_.now)) RequestTestWrite();  // a voter polls itself every second
-  if (!disk_.IsHealthy(ctx_.now)) return Verdict::kDiskFailed;
+  if (!disk_.IsHealthy(ctx_.now)) return ReplyCode::kDiskFailed;
   const WaitNames unmoved = UnmovedNames();
   if (unmoved && request.kind == Kind::kStatus) reply->wait_names.emplace();
-  return unmoved && unmoved->empty() ? Verdict::kYes : Verdict::kWaiting;
+  return unmoved && unmoved->empty() ? ReplyCode::kYes : ReplyCode::kWaiting;
 }
 
-Verdict Voter::OnIdentify(const std::string& from, const Message& request, Message* reply) {
+ReplyCode Voter::OnIdentify(const std::string& from, const Message& request, Message* reply) {
   MakeId();
   reply->ballot = state_.min_generation;
   reply->had_voters = state_.had_voters;
   reply->list = list();
-  if (request.write_limit == Duration()) return Verdict::kYes;
+  if (request.write_limit == Duration()) return ReplyCode::kYes;
   DiskTest& test = disk_tests_[from];
   if (test.round != request.round) test = {request.round, ++version_};
   if (test.version <= stored_version_ && disk_.last_write() <= request.write_limit) {
-    return Verdict::kYes;
+    return ReplyCode::kYes;
   }
   RequestTestWrite();  // the sender repeats its request
-  return Verdict::kDiskFailed;
+  return ReplyCode::kDiskFailed;
 }
 
 // After its first promise, the voter records no new grant, so the token and the names in its reply
 // are final. It renews its grants until it has stored an acceptance. No renewal that starts after a
 // list is chosen can therefore win, and the new voters need to wait for one TTL only.
-Verdict Voter::OnBallot(const Message& request, Message* reply) {
-  if (VotingState() != Verdict::kYes && VotingState() != Verdict::kChanging) return VotingState();
+ReplyCode Voter::OnBallot(const Message& request, Message* reply) {
+  if (VotingState() != ReplyCode::kYes && VotingState() != ReplyCode::kChanging)
+    return VotingState();
   if (request.ballot < state_.promised) {
     reply->ballot = state_.promised;
-    return Verdict::kStaleBallot;
+    return ReplyCode::kStaleBallot;
   }
   changing_since_ = ctx_.now;
   if (state_.promised == 0) freeze_version_ = UINT64_MAX;
@@ -335,7 +336,7 @@ Verdict Voter::OnBallot(const Message& request, Message* reply) {
     }
     freeze_version_ = std::min(freeze_version_, ballot_version_);
     state_.accepted = request.proposal;
-    return Verdict::kYes;
+    return ReplyCode::kYes;
   }
   reply->ballot = state_.accepted_ballot;
   reply->proposal = state_.accepted;
@@ -346,42 +347,42 @@ Verdict Voter::OnBallot(const Message& request, Message* reply) {
   for (const auto& [name, grant] : state_.grants) {
     if (FindLive(name)) reply->time = std::max(reply->time, grant.ttl);
   }
-  return Verdict::kYes;
+  return ReplyCode::kYes;
 }
 
-Verdict Voter::OnSetMinGeneration(const Message& request, Message* reply) {
+ReplyCode Voter::OnSetMinGeneration(const Message& request, Message* reply) {
   reply->list = list();
   reply->ballot = std::max(state_.min_generation, list().rank.generation);
-  if (request.ballot < reply->ballot) return Verdict::kStaleBallot;
+  if (request.ballot < reply->ballot) return ReplyCode::kStaleBallot;
   MakeId();
   if (request.ballot > std::exchange(state_.min_generation, request.ballot)) NotePromise();
   reply->token = HighestOfAll();
-  return Verdict::kYes;
+  return ReplyCode::kYes;
 }
 
 // The reply waits until the new list is stored, so this host grants nothing more under the old one.
-Verdict Voter::OnHeldNames(const Message& request, Message* reply) const {
-  if (!retired_names_) return Verdict::kNotVoter;
+ReplyCode Voter::OnHeldNames(const Message& request, Message* reply) const {
+  if (!retired_names_) return ReplyCode::kNotVoter;
   NameWaits& page = reply->wait_names.emplace();  // it has no room for each name's own wait
   for (const auto& [hash, wait] : *retired_names_) {
     if (hash >= request.token && page.size() < kWaitNamesPerPage) page[hash] = kWholeWait;
   }
-  return Verdict::kYes;
+  return ReplyCode::kYes;
 }
 
 // ---- state --------------------------------------------------------------------------------------
 
-Verdict Voter::VotingState() const {
+ReplyCode Voter::VotingState() const {
   const NamedVoter* named = list().Find(ctx_.self);
-  if (named == nullptr || named->id != state_.id) return Verdict::kNotVoter;
-  if (state_.min_generation > list().rank.generation) return Verdict::kResetting;
-  return state_.promised != 0 ? Verdict::kChanging : Verdict::kYes;
+  if (named == nullptr || named->id != state_.id) return ReplyCode::kNotVoter;
+  if (state_.min_generation > list().rank.generation) return ReplyCode::kResetting;
+  return state_.promised != 0 ? ReplyCode::kChanging : ReplyCode::kYes;
 }
 
 // Each promise has reported such a grant. A restart revives expired grants, so it ends renewals.
 bool Voter::MayRenewDuringChange(const Message& request) const {
   const StoredGrant* grant = FindLive(request.name);
-  return VotingState() == Verdict::kChanging && stored_version_ < freeze_version_ &&
+  return VotingState() == ReplyCode::kChanging && stored_version_ < freeze_version_ &&
          grant != nullptr && grant->holder == request.holder;
 }
 
@@ -503,7 +504,7 @@ uint32_t Voter::RivalPriority(const std::string& member, const std::string& name
 void Voter::ReportEnd(const std::string& name, HolderChange::Type type) {
   if (!std::exchange(running_[name].has_won, false)) return;
   // A former voter gets no renewals, so an expiry there says nothing about the holder.
-  if (VotingState() == Verdict::kNotVoter) return;
+  if (VotingState() == ReplyCode::kNotVoter) return;
   ctx_.changes.push_back({type, Describe(name, state_.grants[name])});
 }
 
@@ -584,7 +585,7 @@ void Voter::OnStored(bool ok) {
   storing_version_.reset();
   retry_store_at_ = ok ? std::nullopt : std::optional(ctx_.now + kStoreRetry);
   for (HeldBack& held : std::exchange(held_back_, {})) {
-    if (!ok) held.reply.message.verdict = Verdict::kDiskFailed;
+    if (!ok) held.reply.message.code = ReplyCode::kDiskFailed;
     if (ok && held.version > stored_version_) {
       held_back_.push_back(std::move(held));
     } else {

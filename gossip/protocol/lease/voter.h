@@ -1,7 +1,7 @@
 // Answers all lease requests, and owns the stored state. Every host has one, voter or not.
 // A reply that promises something is held back until the state behind it is on the disk.
 //
-// Ownership: the Machine owns it. Threads: none. Errors: verdicts in the replies.
+// Ownership: the Machine owns it. Threads: none. Errors: the codes in the replies.
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_VOTER_H_
 #define SOTTO_GOSSIP_PROTOCOL_LEASE_VOTER_H_
 
@@ -79,20 +79,20 @@ class Voter {
   };
 
   void SendPages(const std::string& to, Message request, Message page);
-  Verdict Decide(const std::string& from, const Message& request, Message* reply);
-  Verdict OnQuery(const std::string& from, const Message& request, Message* reply);
-  Verdict OnAcquire(const std::string& from, const Message& request, Message* reply);
-  Verdict OnRenew(const std::string& from, const Message& request, Message* reply);
-  Verdict OnRelease(const Message& request);
-  Verdict OnStatus(const Message& request, Message* reply);
-  Verdict OnIdentify(const std::string& from, const Message& request, Message* reply);
-  Verdict OnBallot(const Message& request, Message* reply);
-  Verdict OnSetMinGeneration(const Message& request, Message* reply);
-  Verdict OnHeldNames(const Message& request, Message* reply) const;
-  Verdict RecordGrant(const std::string& member, const Message& request);
+  ReplyCode Decide(const std::string& from, const Message& request, Message* reply);
+  ReplyCode OnQuery(const std::string& from, const Message& request, Message* reply);
+  ReplyCode OnAcquire(const std::string& from, const Message& request, Message* reply);
+  ReplyCode OnRenew(const std::string& from, const Message& request, Message* reply);
+  ReplyCode OnRelease(const Message& request);
+  ReplyCode OnStatus(const Message& request, Message* reply);
+  ReplyCode OnIdentify(const std::string& from, const Message& request, Message* reply);
+  ReplyCode OnBallot(const Message& request, Message* reply);
+  ReplyCode OnSetMinGeneration(const Message& request, Message* reply);
+  ReplyCode OnHeldNames(const Message& request, Message* reply) const;
+  ReplyCode RecordGrant(const std::string& member, const Message& request);
 
   // kYes if this host may vote under its list.
-  Verdict VotingState() const;
+  ReplyCode VotingState() const;
   bool MayRenewDuringChange(const Message& request) const;
   Duration WaitLeftFor(const std::string& name) const;
   // What is left of a wait that began together with the list's.

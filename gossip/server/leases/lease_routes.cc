@@ -132,9 +132,9 @@ api::LeaseOverview OverviewOf(const lease::Result& result) {
                                 : VotersStateOf(result.list, result.voters, result.had_voters);
   api::LeaseOverview overview{kStates[static_cast<size_t>(state)]};
   for (const lease::VoterStatus& voter : result.voters) {
-    const bool is_waiting = voter.verdict == lease::Verdict::kWaiting;
-    overview.voters.push_back({voter.name, std::string(VoterStateOf(voter.verdict)),
-                               is_waiting ? Seconds(voter.wait) : 0});
+    const bool is_waiting = voter.code == lease::ReplyCode::kWaiting;
+    overview.voters.push_back(
+        {voter.name, std::string(VoterStateOf(voter.code)), is_waiting ? Seconds(voter.wait) : 0});
   }
   for (const lease::HeldLease& held : result.leases) {
     overview.leases.push_back({held.name, held.member, held.token, Seconds(held.ttl),
@@ -223,7 +223,7 @@ bool CanGrantLease(const LeaseDriver& leases, std::string_view without) {
   const LeaseDriver::Health health = leases.health();
   const auto working = std::ranges::count_if(health.voters, [without](const auto& voter) {
     return voter.name != without &&
-           (voter.verdict == lease::Verdict::kYes || voter.verdict == lease::Verdict::kWaiting);
+           (voter.code == lease::ReplyCode::kYes || voter.code == lease::ReplyCode::kWaiting);
   });
   return static_cast<size_t>(working) >= health.list.majority();
 }

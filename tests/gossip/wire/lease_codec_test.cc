@@ -23,8 +23,8 @@ VoterList LargestList() {
 }
 
 Message LargestReply() {
-  return {Kind::kReply, kLarge,        {},    std::string(kNameBytesMax, 'n'), 0, kLarge, kTtlMax,
-          kLarge,       Verdict::kYes, kLarge};
+  return {Kind::kReply, kLarge,          {},    std::string(kNameBytesMax, 'n'), 0, kLarge, kTtlMax,
+          kLarge,       ReplyCode::kYes, kLarge};
 }
 
 TEST(LeaseCodecTest, TheLargestMessagesFitIntoADatagram) {

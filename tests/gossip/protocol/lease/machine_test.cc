@@ -175,7 +175,7 @@ TEST_F(LeaseMachineTest, ARivalUnderTheOldListBlocksTheHandOver) {
     if (from == 2 && m.kind == Kind::kStatus) return true;  // c never learns of the new list
     if (to == 2 && (m.list || m.kind == Kind::kStatus || m.ballot != 0)) return true;
     if (from == 4) return m.kind == Kind::kAcquire && (to == 1 || (to == 2 && is_rival_delayed));
-    if (to == 4) return m.verdict != Verdict::kYes;
+    if (to == 4) return m.code != ReplyCode::kYes;
     return from == 3 && to == 0 && is_holder_cut_off;
   };
   world_.host(0).disk.floor = 5;  // so the rival's token is higher
@@ -206,7 +206,7 @@ TEST_F(LeaseMachineTest, AReleasedLeaseCannotBeRenewed) {
 TEST_F(LeaseMachineTest, ALostDiskVotesOnlyAfterAMajorityRestoresIt) {
   NameThree();
   ReplaceDisk(0);
-  EXPECT_EQ(ListLeases(3).voters.at(0).verdict, Verdict::kNotVoter);
+  EXPECT_EQ(ListLeases(3).voters.at(0).code, ReplyCode::kNotVoter);
   world_.Crash(1);
   EXPECT_EQ(Acquire(3).outcome, Outcome::kNoMajority);
   world_.RunFor(kSecond * 30);
@@ -225,7 +225,7 @@ TEST_F(LeaseMachineTest, AVoteIsRestoredWhileAnotherVoterIsDownOrCannotWrite) {
     if (!is_down) world_.Start(0);
     ReplaceDisk(1);
     world_.RunFor(kSecond * 30);
-    EXPECT_EQ(ListLeases(2).voters.at(1).verdict, Verdict::kYes);
+    EXPECT_EQ(ListLeases(2).voters.at(1).code, ReplyCode::kYes);
   }
 }
 
@@ -240,7 +240,7 @@ TEST_F(LeaseMachineTest, AVoterThatLosesItsStateAtEveryStartCausesFewChanges) {
   EXPECT_LE(world_.host(1).disk.list.rank.epoch, 10U);
   EXPECT_EQ(holder->losses, 0);
   world_.RunFor(kSecond * 600);
-  EXPECT_EQ(ListLeases(2).voters.at(0).verdict, Verdict::kYes);
+  EXPECT_EQ(ListLeases(2).voters.at(0).code, ReplyCode::kYes);
 }
 
 TEST_F(LeaseMachineTest, TwoHostsThatAlternateUnderOneNameCauseFewChanges) {
@@ -265,7 +265,7 @@ TEST_F(LeaseMachineTest, OneVoterThatKnowsRestorationsIsEnough) {
     };
     ReplaceDisk(0);
     world_.RunFor(kSecond * 5);
-    EXPECT_EQ(ListLeases(2).voters.at(0).verdict, Verdict::kYes);
+    EXPECT_EQ(ListLeases(2).voters.at(0).code, ReplyCode::kYes);
   }
 }
 
@@ -292,7 +292,7 @@ TEST_F(LeaseMachineTest, AnIdleHostNoticesALostMajorityAndARestartedOneAssumesNo
   world_.Start(0);
   EXPECT_TRUE(world_.host(0).machine->monitor().IsUnconfirmed());
   world_.RunFor(kSecond * 10);
-  EXPECT_EQ(world_.host(5).machine->monitor().Statuses().at(1).verdict, Verdict::kSilent);
+  EXPECT_EQ(world_.host(5).machine->monitor().Statuses().at(1).code, ReplyCode::kSilent);
   world_.Start(1);
   world_.RunFor(kSecond * 2);
   EXPECT_FALSE(world_.host(0).machine->monitor().IsUnconfirmed());
@@ -446,7 +446,7 @@ TEST_F(LeaseMachineTest, FullDisksStopNewGrantsButNotRenewals) {
   EXPECT_EQ(Acquire(4, "third").outcome, Outcome::kNoMajority);
   world_.RunFor(kSecond * 5);
   EXPECT_EQ(holder->losses, 0);
-  EXPECT_EQ(world_.host(2).machine->monitor().Statuses().at(0).verdict, Verdict::kDiskFailed);
+  EXPECT_EQ(world_.host(2).machine->monitor().Statuses().at(0).code, ReplyCode::kDiskFailed);
   world_.host(1).is_disk_full = false;
   EXPECT_EQ(Acquire(4, "third", kSecond).outcome, Outcome::kOk);
 }
@@ -501,7 +501,7 @@ TEST_F(LeaseMachineTest, IdleVotersReportFullAndSlowDisks) {
     world_.host(1).disk_delay = is_bad ? kSecond * 10 : Duration();
     world_.RunFor(kSecond * 25);
     for (const VoterStatus& voter : ListLeases(2).voters) {
-      EXPECT_EQ(voter.verdict, is_bad && voter.name != "c" ? Verdict::kDiskFailed : Verdict::kYes);
+      EXPECT_EQ(voter.code, is_bad && voter.name != "c" ? ReplyCode::kDiskFailed : ReplyCode::kYes);
     }
   }
 }
@@ -517,7 +517,7 @@ TEST_F(LeaseMachineTest, AChangeDelaysOnlyHeldNamesAndTheirHoldersMayRestart) {
   world_.Start(3);
   EXPECT_EQ(world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Renew(op, grant); }).outcome,
             Outcome::kOk);
-  EXPECT_EQ(ListLeases(4).voters.at(0).verdict, Verdict::kYes);
+  EXPECT_EQ(ListLeases(4).voters.at(0).code, ReplyCode::kYes);
 }
 
 // Voter c is down, and only voter a has recorded the request for "job" when the change begins.
@@ -577,7 +577,7 @@ TEST_F(LeaseMachineTest, AChangeWithANearlyFullTableDelaysOnlyHeldNames) {
         world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Renew(op, grant); }).outcome,
         Outcome::kOk);
   }
-  EXPECT_EQ(ListLeases(4).voters.at(0).verdict, Verdict::kYes);
+  EXPECT_EQ(ListLeases(4).voters.at(0).code, ReplyCode::kYes);
 }
 
 TEST_F(LeaseMachineTest, AllNamesWaitUnlessMostFormerVotersReportTheirs) {
@@ -647,8 +647,8 @@ TEST_F(LeaseMachineTest, FarVotersAreListedBeforeTheEstimateRisesButAStoppedOneI
   world_.Crash(2);
   world_.RunFor(kSecond * 10);
   for (const auto& voters : {ListLeases(0).voters, world_.host(0).machine->monitor().Statuses()}) {
-    EXPECT_EQ(voters.at(1).verdict, Verdict::kYes);
-    EXPECT_EQ(voters.at(2).verdict, Verdict::kSilent);
+    EXPECT_EQ(voters.at(1).code, ReplyCode::kYes);
+    EXPECT_EQ(voters.at(2).code, ReplyCode::kSilent);
   }
 }
 
