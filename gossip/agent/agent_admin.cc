@@ -441,8 +441,8 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   // A host that was reset never confirms a CA key.
   std::erase_if(status->lasting_notes, [this](const HealthNote& note) {
     if (note.code != codes::kIssuerPending || note.members.empty()) return false;
-    const auto verdict = parts_.roster().VerdictOn(note.members.front());
-    return verdict && verdict->kind == Roster::Verdict::kForgotten;
+    const auto host = parts_.roster().StatusOf(note.members.front());
+    return host && host->kind == HostStatus::kForgotten;
   });
   if (parts_.member_rule) parts_.member_rule->AddNotes(&status->lasting_notes);
   parts_.groups->AddNotes(&status->lasting_notes);

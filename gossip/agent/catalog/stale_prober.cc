@@ -256,13 +256,13 @@ bool StaleProber::IsReachedInView(const MemberAddress& address) const {
   return member != nullptr && member->reached_at == address.second;
 }
 
-// A suspicion of a later boot is newer than the verdict.
+// A suspicion of a later boot is newer than the roster's status.
 std::set<std::string> StaleProber::ListKnownDead() const {
   std::set<std::string> dead;
   for (const auto& [name, dead_ms] : roster_.DeadBeforeStart()) {
     const MemberInfo* member = OwnerIn(*view_, name);
-    const auto verdict = member != nullptr ? roster_.VerdictOn(name) : std::nullopt;
-    if (!verdict || member->incarnation.boot_number() <= verdict->boot) dead.insert(name);
+    const auto status = member != nullptr ? roster_.StatusOf(name) : std::nullopt;
+    if (!status || member->incarnation.boot_number() <= status->boot) dead.insert(name);
   }
   return dead;
 }
@@ -352,9 +352,9 @@ StalePolicy::Reach StaleProber::CountReach() const {
 // Whether the host is evicted or forgotten, or has left.
 bool StaleProber::IsRemoved(const std::string& member) const {
   const MemberInfo* owner = OwnerIn(*view_, member);
-  const std::optional<Roster::Verdict> verdict = roster_.VerdictOn(member);
+  const std::optional<HostStatus> status = roster_.StatusOf(member);
   return (owner != nullptr && owner->state > MemberState::kDead) ||
-         (verdict && verdict->kind >= Roster::Verdict::kLeft) || IsRevoked(roster_.FateOf(member));
+         (status && status->kind >= HostStatus::kLeft) || IsRevoked(roster_.FateOf(member));
 }
 
 // A suspect or awaited host counts too, so that its scrape targets have no gap before its death.
@@ -362,10 +362,10 @@ bool StaleProber::IsListedDead(const std::string& member, Instant now) const {
   if (const MemberInfo* owner = OwnerIn(*view_, member)) {
     return owner->state != MemberState::kAlive && now < owner->since + options_.show_dead;
   }
-  const std::optional<Roster::Verdict> verdict = roster_.VerdictOn(member);
-  if (verdict && std::ranges::binary_search(awaited_, member)) return true;
-  return verdict && verdict->kind == Roster::Verdict::kDead &&
-         verdict->dead_ms < options_.show_dead.millis();
+  const std::optional<HostStatus> status = roster_.StatusOf(member);
+  if (status && std::ranges::binary_search(awaited_, member)) return true;
+  return status && status->kind == HostStatus::kDead &&
+         status->dead_ms < options_.show_dead.millis();
 }
 
 bool StaleProber::MayBeStale(const ServiceInstance& instance) const {

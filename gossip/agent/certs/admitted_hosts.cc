@@ -8,7 +8,7 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/succession.h"
 #include "gossip/agent/certs/issuer_list.h"
-#include "gossip/agent/hosts/host_verdicts.pb.h"
+#include "gossip/agent/hosts/host_status.pb.h"
 #include "gossip/node/member_limits.h"
 #include "sotto/event.h"
 #include "sotto/eviction.h"
@@ -170,8 +170,8 @@ std::vector<std::string> AdmittedHosts::Collect() {
   down.erase(context_.name);
   for (const Roster::Newcomer& host : List()) down.erase(host.name);
   for (const std::string& name : down) {
-    const std::optional<Roster::Verdict> verdict = roster_.VerdictOn(name);
-    if (verdict && verdict->kind == Roster::Verdict::kForgotten) continue;
+    const std::optional<HostStatus> status = roster_.StatusOf(name);
+    if (status && status->kind == HostStatus::kForgotten) continue;
     roster_.AddNewcomer({name, std::max(now_ms, trust->evictions().UntilMs(name) + 1), old_ca});
   }
   if (!down.empty()) roster_.Save().IgnoreError();  // the key step retries and reports it

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_join.h"
 #include "gossip/agent/findings/network.h"
-#include "gossip/agent/hosts/host_verdicts.pb.h"
+#include "gossip/agent/hosts/host_status.pb.h"
 #include "gossip/agent/hosts/roster_inputs.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/member_limits.h"
@@ -16,13 +16,11 @@
 namespace sotto {
 namespace {
 
-using HostVerdict = Roster::Verdict;
-
 // A query and its answer must each fit into one datagram.
-constexpr size_t kVerdictBytesMax = 700;
-constexpr size_t kVerdictOverheadBytes = 20;
-// Every member answers, so one comparison covers only the most recent verdicts.
-constexpr int kVerdictQueriesMax = 4;
+constexpr size_t kStatusBytesMax = 700;
+constexpr size_t kStatusOverheadBytes = 20;
+// Every member answers, so one comparison covers only the most recent statuses.
+constexpr int kStatusQueriesMax = 4;
 constexpr Duration kComparisonPause = Duration::Seconds(5);
 // With more awaited hosts, the whole cluster is starting and nobody knows about them yet.
 constexpr size_t kAwaitedToCompareMax = 16;
@@ -32,43 +30,43 @@ constexpr Duration kRevocationCheckInterval = Duration::Seconds(30);
 constexpr size_t kRevocationChecksMax = 4;
 constexpr int kResetAttemptsMax = 3;
 constexpr char kResetConfirmed[] = "ok";
-constexpr std::array kVerdictNames = {"missing", "dead", "left", "forgotten"};
+constexpr std::array kStatusNames = {"missing", "dead", "left", "forgotten"};
 
-std::string EncodeVerdicts(std::span<const HostVerdict> verdicts, bool is_answer) {
-  hosts::Verdicts message;
+std::string EncodeStatuses(std::span<const HostStatus> statuses, bool is_answer) {
+  hosts::HostStatuses message;
   message.set_is_answer(is_answer);
-  for (const HostVerdict& verdict : verdicts) {
-    hosts::Verdict& out = *message.add_hosts();
-    out.set_name(verdict.name);
-    out.set_boot(verdict.boot);
-    out.set_forgotten_unix_ms(verdict.forgotten_unix_ms);
-    out.set_dead_ms(verdict.dead_ms);
-    out.set_needs_key(verdict.needs_key);
-    out.set_kind(static_cast<hosts::Verdict::Kind>(verdict.kind));
+  for (const HostStatus& status : statuses) {
+    hosts::HostStatus& out = *message.add_hosts();
+    out.set_name(status.name);
+    out.set_boot(status.boot);
+    out.set_forgotten_unix_ms(status.forgotten_unix_ms);
+    out.set_dead_ms(status.dead_ms);
+    out.set_needs_key(status.needs_key);
+    out.set_kind(static_cast<hosts::HostStatus::Kind>(status.kind));
   }
   return message.SerializeAsString();
 }
 
-std::vector<HostVerdict> DecodeVerdicts(const std::string& bytes) {
-  hosts::Verdicts message;
-  std::vector<HostVerdict> verdicts;
-  if (!message.ParseFromString(bytes)) return verdicts;
-  for (const hosts::Verdict& in : message.hosts()) {
-    if (!IsValidMemberName(in.name()) || !hosts::Verdict::Kind_IsValid(in.kind())) continue;
-    verdicts.push_back({in.name(), in.boot(), static_cast<HostVerdict::Kind>(in.kind()),
+std::vector<HostStatus> DecodeStatuses(const std::string& bytes) {
+  hosts::HostStatuses message;
+  std::vector<HostStatus> statuses;
+  if (!message.ParseFromString(bytes)) return statuses;
+  for (const hosts::HostStatus& in : message.hosts()) {
+    if (!IsValidMemberName(in.name()) || !hosts::HostStatus::Kind_IsValid(in.kind())) continue;
+    statuses.push_back({in.name(), in.boot(), static_cast<HostStatus::Kind>(in.kind()),
                         in.forgotten_unix_ms(), in.dead_ms(), in.needs_key()});
   }
-  return verdicts;
+  return statuses;
 }
 
-// Removes and returns the first verdicts that fit into one query.
-std::span<const HostVerdict> TakeBatch(std::span<const HostVerdict>* verdicts) {
+// Removes and returns the first statuses that fit into one query.
+std::span<const HostStatus> TakeBatch(std::span<const HostStatus>* statuses) {
   size_t count = 0;
-  for (size_t bytes = 0; count < verdicts->size(); ++count) {
-    bytes += (*verdicts)[count].name.size() + kVerdictOverheadBytes;
-    if (bytes > kVerdictBytesMax) break;
+  for (size_t bytes = 0; count < statuses->size(); ++count) {
+    bytes += (*statuses)[count].name.size() + kStatusOverheadBytes;
+    if (bytes > kStatusBytesMax) break;
   }
-  return std::exchange(*verdicts, verdicts->subspan(count)).first(count);
+  return std::exchange(*statuses, statuses->subspan(count)).first(count);
 }
 
 MemberState StateInTable(const NodeView& view, const std::string& name) {
@@ -147,10 +145,10 @@ void KnownHosts::CheckRevocation() {
   if (!departed.empty()) next_revocation_check_ = env_.Now() + kRevocationCheckInterval;
 }
 
-// ---- comparing verdicts -------------------------------------------------------------------------
+// ---- comparing statuses -------------------------------------------------------------------------
 
-// The members on one side of a partition have the same verdicts, so only one of them compares.
-// A limited member cannot do that for the others, because nobody adopts its verdicts.
+// The members on one side of a partition have the same statuses, so only one of them compares.
+// A limited member cannot do that for the others, because nobody adopts its statuses.
 void KnownHosts::NoteArrivals(const NodeView& view, bool has_reset) {
   std::vector<std::string> live;
   bool has_arrival = false, is_first = true, is_below_self = true;
@@ -173,30 +171,30 @@ void KnownHosts::NoteArrivals(const NodeView& view, bool has_reset) {
 std::set<std::string> KnownHosts::Compare(const NodeView& view) {
   if (live_.empty()) return {};
   must_compare_ = false;
-  const std::vector<HostVerdict> verdicts = roster_.VerdictsToCompare();
-  if (!verdicts.empty()) next_comparison_ = env_.Now() + kComparisonPause;
-  std::span<const HostVerdict> rest = verdicts;
+  const std::vector<HostStatus> statuses = roster_.StatusesToCompare();
+  if (!statuses.empty()) next_comparison_ = env_.Now() + kComparisonPause;
+  std::span<const HostStatus> rest = statuses;
   std::set<std::string> unconfirmed;
-  for (int i = 0; i < kVerdictQueriesMax && !rest.empty(); ++i) {
-    const std::span<const HostVerdict> batch = TakeBatch(&rest);
+  for (int i = 0; i < kStatusQueriesMax && !rest.empty(); ++i) {
+    const std::span<const HostStatus> batch = TakeBatch(&rest);
     AgentEnv::Answers answers =
-        env_.AskAgents(kTopic, EncodeVerdicts(batch, false)).value_or(AgentEnv::Answers());
+        env_.AskAgents(kTopic, EncodeStatuses(batch, false)).value_or(AgentEnv::Answers());
     answers.erase(OwnNameIn(view));
     must_compare_ |= answers.empty();
     const bool are_all_earlier =
         std::ranges::all_of(answers, [](const auto& answer) { return answer.second.empty(); });
     DropLimitedAnswers(*env_.View(), answers);
     for (const auto& [member, answer] : answers) {
-      const std::vector<HostVerdict> theirs = DecodeVerdicts(answer);
-      for (const HostVerdict& verdict : theirs) {
-        // A new member may have accepted the outdated verdict, so it needs the correction.
-        must_compare_ |= Merge(verdict, member, *env_.View()) && verdict.kind > HostVerdict::kDead;
+      const std::vector<HostStatus> theirs = DecodeStatuses(answer);
+      for (const HostStatus& status : theirs) {
+        // A new member may have accepted the outdated status, so it needs the correction.
+        must_compare_ |= Merge(status, member, *env_.View()) && status.kind > HostStatus::kDead;
       }
       // A member that knew the host has dropped it, so it may have left cleanly long ago.
       const bool knew_them = !answer.empty() && std::ranges::binary_search(live_at_stop_, member);
       if (!knew_them && !are_all_earlier) continue;
-      for (const HostVerdict& own : batch) {
-        if (std::ranges::count(theirs, own.name, &HostVerdict::name) == 0) {
+      for (const HostStatus& own : batch) {
+        if (std::ranges::count(theirs, own.name, &HostStatus::name) == 0) {
           unconfirmed.insert(own.name);
         }
       }
@@ -205,49 +203,47 @@ std::set<std::string> KnownHosts::Compare(const NodeView& view) {
   return unconfirmed;
 }
 
-bool KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
-                       const NodeView& view) {
-  const MemberState state = StateInTable(view, verdict.name);
+bool KnownHosts::Merge(const HostStatus& status, const std::string& sender, const NodeView& view) {
+  const MemberState state = StateInTable(view, status.name);
   if (state == MemberState::kAlive) return false;
   mutex_.lock();
   const bool may_add =
-      (state == MemberState::kForgotten || verdict.needs_key) && env_.Now() < new_until_;
+      (state == MemberState::kForgotten || status.needs_key) && env_.Now() < new_until_;
   mutex_.unlock();
-  const bool has_changed = roster_.Merge(verdict) || (may_add && roster_.AddUnverified(verdict));
+  const bool has_changed = roster_.Merge(status) || (may_add && roster_.AddUnverified(status));
   if (has_changed) {
-    env_.Log({LogLevel::kInfo,
-              "host_verdict",
-              {{"member", verdict.name},
-               {"verdict", kVerdictNames.at(verdict.kind)},
-               {"from", sender}}});
+    env_.Log(
+        {LogLevel::kInfo,
+         "host_verdict",
+         {{"member", status.name}, {"verdict", kStatusNames.at(status.kind)}, {"from", sender}}});
   }
   // A CA replacement can wait for a host that the roster has dropped.
-  const bool is_news = has_changed || verdict.boot == HostVerdict::kAnyBoot;
-  if (!is_news || verdict.kind != HostVerdict::kForgotten) return has_changed;
+  const bool is_news = has_changed || status.boot == HostStatus::kAnyBoot;
+  if (!is_news || status.kind != HostStatus::kForgotten) return has_changed;
   const MutexLock lock(mutex_);
-  if (newly_forgotten_.size() < kNewlyForgottenMax) newly_forgotten_.insert(verdict.name);
+  if (newly_forgotten_.size() < kNewlyForgottenMax) newly_forgotten_.insert(status.name);
   return has_changed;
 }
 
 std::string KnownHosts::Answer(const std::string& sender, const std::string& body) {
   const std::shared_ptr<const NodeView> view = env_.View();
   std::string answer = Report(body);
-  for (const HostVerdict& verdict : DecodeVerdicts(body)) Merge(verdict, sender, *view);
+  for (const HostStatus& status : DecodeStatuses(body)) Merge(status, sender, *view);
   return answer;
 }
 
 std::string KnownHosts::Report(const std::string& body) const {
-  std::vector<HostVerdict> own;
-  for (const HostVerdict& verdict : DecodeVerdicts(body)) {
-    if (auto known = roster_.VerdictOn(verdict.name)) own.push_back(*std::move(known));
+  std::vector<HostStatus> own;
+  for (const HostStatus& status : DecodeStatuses(body)) {
+    if (auto known = roster_.StatusOf(status.name)) own.push_back(*std::move(known));
   }
-  return EncodeVerdicts(own, true);
+  return EncodeStatuses(own, true);
 }
 
 KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
-  const HostVerdict command{name, HostVerdict::kAnyBoot, HostVerdict::kForgotten};
+  const HostStatus command{name, HostStatus::kAnyBoot, HostStatus::kForgotten};
   absl::StatusOr<AgentEnv::Answers> answers =
-      env_.AskAgents(kTopic, EncodeVerdicts({&command, 1}, false));
+      env_.AskAgents(kTopic, EncodeStatuses({&command, 1}, false));
   Announced result;
   if (!answers.ok()) {
     const MutexLock lock(mutex_);
@@ -257,11 +253,11 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
   DropLimitedAnswers(*env_.View(), *answers);
   for (const auto& [member, answer] : *answers) {
     result.is_understood &= !answer.empty();
-    for (const HostVerdict& theirs : DecodeVerdicts(answer)) {
+    for (const HostStatus& theirs : DecodeStatuses(answer)) {
       if (theirs.name != name) continue;
       result.was_known = true;
       // The member may know a later boot, which the tombstone must cover.
-      Merge({name, theirs.boot, HostVerdict::kForgotten, env_.UnixMs()}, member, *env_.View());
+      Merge({name, theirs.boot, HostStatus::kForgotten, env_.UnixMs()}, member, *env_.View());
     }
   }
   return result;
@@ -274,10 +270,10 @@ std::string KnownHosts::ResetBody() const {
     if (member.is_self) message.set_boot(member.incarnation.boot_number());
   }
   // A member that has just joined may not have received a comparison yet.
-  std::vector<HostVerdict> verdicts = roster_.VerdictsToCompare();
-  std::erase_if(verdicts, [](const HostVerdict& verdict) { return !verdict.needs_key; });
-  std::span<const HostVerdict> rest = verdicts;
-  message.set_verdicts(EncodeVerdicts(TakeBatch(&rest), false));
+  std::vector<HostStatus> statuses = roster_.StatusesToCompare();
+  std::erase_if(statuses, [](const HostStatus& status) { return !status.needs_key; });
+  std::span<const HostStatus> rest = statuses;
+  message.set_statuses(EncodeStatuses(TakeBatch(&rest), false));
   return message.SerializeAsString();
 }
 
@@ -310,7 +306,7 @@ std::string KnownHosts::AnswerReset(const std::string& sender, const std::string
     return {};
   }
   roster_.NoteReset(*member);
-  if (!MayBeLimited(*view, sender)) Answer(sender, message.verdicts());
+  if (!MayBeLimited(*view, sender)) Answer(sender, message.statuses());
   return kResetConfirmed;
 }
 
@@ -324,9 +320,9 @@ void KnownHosts::ApplyForgotten(const NodeView& view) {
   for (const MemberInfo& member : view.members) {
     const bool has_left = member.state == MemberState::kLeft && names.contains(member.name);
     if (member.state != MemberState::kDead && !has_left) continue;
-    const std::optional<HostVerdict> verdict = roster_.VerdictOn(member.name);
-    if (names.contains(member.name) || (verdict && verdict->kind == HostVerdict::kForgotten &&
-                                        verdict->boot >= member.incarnation.boot_number())) {
+    const std::optional<HostStatus> status = roster_.StatusOf(member.name);
+    if (names.contains(member.name) || (status && status->kind == HostStatus::kForgotten &&
+                                        status->boot >= member.incarnation.boot_number())) {
       env_.Forget(member.name).IgnoreError();  // the table may have dropped the host meanwhile
     }
   }
@@ -537,8 +533,8 @@ void KnownHosts::NotePeers(const NodeView& view, bool is_leaving) {
     }
   }
   if (is_leaving) return;
-  for (const HostVerdict& verdict : roster_.VerdictsToCompare()) {
-    if (verdict.kind == HostVerdict::kForgotten) peers_->Remove(verdict.name);
+  for (const HostStatus& status : roster_.StatusesToCompare()) {
+    if (status.kind == HostStatus::kForgotten) peers_->Remove(status.name);
   }
 }
 

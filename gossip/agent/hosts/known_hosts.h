@@ -1,11 +1,11 @@
 // Keeps the roster, which is the agent's one list of hosts, and their addresses in the peers file.
 //
 // The member table is in memory, and members send each other only its live rows. This class covers
-// the other hosts, so that a restart changes no verdict:
+// the other hosts, so that a restart changes no host's status:
 // - It lists the dead hosts that the member table lacks.
 // - It waits for the hosts that were live when this node stopped, and then declares them dead.
 // - It tells the node when those hosts put it in the minority.
-// - It compares verdicts with the other members after a start or a partition. A node thus learns
+// - It compares statuses with the other members after a start or a partition. A node thus learns
 //   which hosts left or were forgotten in its absence. A new node learns which hosts are dead.
 // - It removes the hosts from the member table that were evicted while this node was cut off.
 // - While it is alone, it asks the hosts that left whether its certificate was revoked.
@@ -76,7 +76,7 @@ class KnownHosts final : public Reconciler {
 
   // The handler of kTopic. It does not block.
   std::string Answer(const std::string& sender, const std::string& body);
-  // The same answer, without adopting the sender's verdicts.
+  // The same answer, without adopting the sender's statuses.
   std::string Report(const std::string& body) const;
   struct Announced {
     bool was_known = false;     // a member counted the host, or had already forgotten it
@@ -122,7 +122,7 @@ class KnownHosts final : public Reconciler {
   // Returns the hosts whose death the members cannot confirm.
   std::set<std::string> Compare(const NodeView& view);
   // Returns whether the roster changed.
-  bool Merge(const Roster::Verdict& verdict, const std::string& sender, const NodeView& view);
+  bool Merge(const HostStatus& status, const std::string& sender, const NodeView& view);
   // Returns true if a report is due soon.
   bool ReportMissing(const NodeView& view);
   void CheckRevocation();

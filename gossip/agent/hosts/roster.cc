@@ -379,7 +379,7 @@ bool Roster::IsGone(const std::string& name, const Host& host) const {
 
 bool Roster::Remembers(const std::string& name) const {
   const Census census = Get();
-  return census.Knows(name) || census.gone.contains(name) || VerdictOn(name).has_value();
+  return census.Knows(name) || census.gone.contains(name) || StatusOf(name).has_value();
 }
 
 std::set<std::string> Roster::Gone() const {
@@ -495,87 +495,86 @@ std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() co
   return departed;
 }
 
-std::optional<Roster::Verdict> Roster::VerdictOnHost(const std::string& name,
-                                                     const Host& host) const {
+std::optional<HostStatus> Roster::StatusOfHost(const std::string& name, const Host& host) const {
   if (host.state > State::kLeft || host.is_ephemeral || IsRevokedLocked(name)) return std::nullopt;
   const bool needs_key = host.row_boot != host.last_boot && (!host.is_unverified || host.needs_key);
   if (host.state == State::kLeft)
-    return Verdict{name, host.last_boot, Verdict::kLeft, 0, host.absent_ms, needs_key};
-  if (!host.was_declared_dead) return Verdict{name, host.last_boot, Verdict::kMissing};
-  return Verdict{name, host.last_boot, Verdict::kDead, 0, DeadMs(host), needs_key};
+    return HostStatus{name, host.last_boot, HostStatus::kLeft, 0, host.absent_ms, needs_key};
+  if (!host.was_declared_dead) return HostStatus{name, host.last_boot, HostStatus::kMissing};
+  return HostStatus{name, host.last_boot, HostStatus::kDead, 0, DeadMs(host), needs_key};
 }
 
-std::optional<Roster::Verdict> Roster::VerdictOn(const std::string& name) const {
+std::optional<HostStatus> Roster::StatusOf(const std::string& name) const {
   const std::lock_guard lock(mutex_);
   if (const auto tombstone = tombstones_.find(name); tombstone != tombstones_.end()) {
-    return Verdict{name, tombstone->second.boot, Verdict::kForgotten,
-                   tombstone->second.forgotten_unix_ms};
+    return HostStatus{name, tombstone->second.boot, HostStatus::kForgotten,
+                      tombstone->second.forgotten_unix_ms};
   }
   const auto host = hosts_.find(name);
-  if (host == hosts_.end() && newcomers_.contains(name)) return Verdict{name};
-  return host == hosts_.end() ? std::nullopt : VerdictOnHost(name, host->second);
+  if (host == hosts_.end() && newcomers_.contains(name)) return HostStatus{name};
+  return host == hosts_.end() ? std::nullopt : StatusOfHost(name, host->second);
 }
 
-std::vector<Roster::Verdict> Roster::VerdictsToCompare() const {
+std::vector<HostStatus> Roster::StatusesToCompare() const {
   const std::lock_guard lock(mutex_);
-  std::vector<std::pair<int64_t, Verdict>> by_age;
+  std::vector<std::pair<int64_t, HostStatus>> by_age;
   for (const auto& [name, tombstone] : tombstones_) {
     by_age.push_back({tombstone.age_ms,
-                      {name, tombstone.boot, Verdict::kForgotten, tombstone.forgotten_unix_ms}});
+                      {name, tombstone.boot, HostStatus::kForgotten, tombstone.forgotten_unix_ms}});
   }
   for (const auto& [name, host] : hosts_) {
-    const std::optional<Verdict> verdict = VerdictOnHost(name, host);
-    if (!verdict || (host.boot != 0 && verdict->kind != Verdict::kDead && !verdict->needs_key))
+    const std::optional<HostStatus> status = StatusOfHost(name, host);
+    if (!status || (host.boot != 0 && status->kind != HostStatus::kDead && !status->needs_key))
       continue;
-    by_age.emplace_back(host.absent_ms + (host.boot == 0 ? 0 : options_.keep_dead_ms), *verdict);
+    by_age.emplace_back(host.absent_ms + (host.boot == 0 ? 0 : options_.keep_dead_ms), *status);
   }
   std::ranges::stable_sort(by_age, {}, [](const auto& entry) { return entry.first; });
-  std::vector<Verdict> verdicts;
-  verdicts.reserve(by_age.size());
-  for (auto& [age_ms, verdict] : by_age) verdicts.push_back(std::move(verdict));
-  return verdicts;
+  std::vector<HostStatus> statuses;
+  statuses.reserve(by_age.size());
+  for (auto& [age_ms, status] : by_age) statuses.push_back(std::move(status));
+  return statuses;
 }
 
-bool Roster::Merge(const Verdict& verdict) {
+bool Roster::Merge(const HostStatus& status) {
   const std::lock_guard lock(mutex_);
-  const auto found = hosts_.find(verdict.name);
-  const auto newcomer = newcomers_.find(verdict.name);
+  const auto found = hosts_.find(status.name);
+  const auto newcomer = newcomers_.find(status.name);
   const bool forgets_newcomer = newcomer != newcomers_.end() &&
-                                verdict.kind == Verdict::kForgotten &&
-                                (verdict.boot == Verdict::kAnyBoot ||
-                                 verdict.forgotten_unix_ms >= newcomer->second.admitted_ms);
-  if (forgets_newcomer) ForgetNewcomer(verdict.name);
-  if (found == hosts_.end() || verdict.boot < found->second.last_boot) return forgets_newcomer;
+                                status.kind == HostStatus::kForgotten &&
+                                (status.boot == HostStatus::kAnyBoot ||
+                                 status.forgotten_unix_ms >= newcomer->second.admitted_ms);
+  if (forgets_newcomer) ForgetNewcomer(status.name);
+  if (found == hosts_.end() || status.boot < found->second.last_boot) return forgets_newcomer;
   Host& host = found->second;
-  const bool is_command = verdict.boot == Verdict::kAnyBoot;
-  if (verdict.kind == Verdict::kForgotten) {
+  const bool is_command = status.boot == HostStatus::kAnyBoot;
+  if (status.kind == HostStatus::kForgotten) {
     // A forgotten host can return with the same boot number, and a new host can take its name.
-    if (!is_command && verdict.forgotten_unix_ms < host.returned_unix_ms) return false;
+    if (!is_command && status.forgotten_unix_ms < host.returned_unix_ms) return false;
     const int64_t now_ms = options_.unix_ms();
-    AddTombstone(verdict.name, host, is_command ? 0 : verdict.boot,
-                 is_command ? now_ms : std::min(verdict.forgotten_unix_ms, now_ms));
+    AddTombstone(status.name, host, is_command ? 0 : status.boot,
+                 is_command ? now_ms : std::min(status.forgotten_unix_ms, now_ms));
     host.is_alive = false;
     host.is_awaited = false;
     return std::exchange(host.state, State::kForgotten) != State::kForgotten;
   }
   // This node judges the hosts of its member table itself.
-  const std::optional<Verdict> own = VerdictOnHost(verdict.name, host);
-  if (!own || is_command || host.boot != 0 || verdict.kind == Verdict::kMissing) return false;
-  if (verdict.boot == own->boot && verdict.kind <= own->kind) return false;
-  host.state = verdict.kind == Verdict::kLeft ? State::kLeft : State::kDead;
-  if (verdict.kind == Verdict::kDead) DeclareDead(host, verdict.dead_ms);
-  host.was_declared_dead = verdict.kind == Verdict::kDead;
+  const std::optional<HostStatus> own = StatusOfHost(status.name, host);
+  if (!own || is_command || host.boot != 0 || status.kind == HostStatus::kMissing) return false;
+  if (status.boot == own->boot && status.kind <= own->kind) return false;
+  host.state = status.kind == HostStatus::kLeft ? State::kLeft : State::kDead;
+  if (status.kind == HostStatus::kDead) DeclareDead(host, status.dead_ms);
+  host.was_declared_dead = status.kind == HostStatus::kDead;
   host.is_awaited = false;
-  host.last_boot = verdict.boot;
+  host.last_boot = status.boot;
   return true;
 }
 
-bool Roster::AddUnverified(const Verdict& verdict) {
+bool Roster::AddUnverified(const HostStatus& status) {
   const std::lock_guard lock(mutex_);
-  const std::string& name = verdict.name;
-  const bool has_left = verdict.kind == Verdict::kLeft && verdict.needs_key;
-  if ((verdict.kind != Verdict::kDead && !has_left) || verdict.boot == Verdict::kAnyBoot ||
-      verdict.dead_ms < 0 || verdict.dead_ms > options_.keep_dead_ms) {
+  const std::string& name = status.name;
+  const bool has_left = status.kind == HostStatus::kLeft && status.needs_key;
+  if ((status.kind != HostStatus::kDead && !has_left) || status.boot == HostStatus::kAnyBoot ||
+      status.dead_ms < 0 || status.dead_ms > options_.keep_dead_ms) {
     return false;
   }
   if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name)) {
@@ -591,11 +590,11 @@ bool Roster::AddUnverified(const Verdict& verdict) {
   Host& host = hosts_[name];
   host.is_unverified = true;
   if (fate == HostFate::kReplaced) host.readmitted_ms = histories_.at(name).revoked_until_ms;
-  host.last_boot = verdict.boot;
-  host.absent_ms = verdict.dead_ms;
-  host.needs_key = verdict.needs_key;
+  host.last_boot = status.boot;
+  host.absent_ms = status.dead_ms;
+  host.needs_key = status.needs_key;
   host.state = has_left ? State::kLeft : State::kDead;
-  if (!has_left) DeclareDead(host, verdict.dead_ms);
+  if (!has_left) DeclareDead(host, status.dead_ms);
   return true;
 }
 

@@ -31,6 +31,19 @@
 
 namespace sotto {
 
+// What became of a permanent host that is not live. Members exchange these statuses. The later
+// boot wins, and then the later kind.
+struct HostStatus {
+  enum Kind : uint8_t { kMissing, kDead, kLeft, kForgotten };  // as in host_status.proto
+  static constexpr uint32_t kAnyBoot = UINT32_MAX;             // for an operator's command
+  std::string name;
+  uint32_t boot = 0;  // the host's last known boot number
+  Kind kind = kMissing;
+  int64_t forgotten_unix_ms = 0;
+  int64_t dead_ms = 0;     // for how long the host has been dead, or since it left
+  bool needs_key = false;  // it is not known to use the sender's database
+};
+
 class Roster {
  public:
   // A full member table, and as many hosts again that the table no longer shows.
@@ -67,18 +80,6 @@ class Roster {
     bool Knows(const std::string& name) const {
       return live.contains(name) || dead.contains(name) || left.contains(name);
     }
-  };
-  // What became of a permanent host that is not live. Members exchange verdicts. The later boot
-  // wins, and then the later kind.
-  struct Verdict {
-    enum Kind : uint8_t { kMissing, kDead, kLeft, kForgotten };  // as in host_verdicts.proto
-    static constexpr uint32_t kAnyBoot = UINT32_MAX;             // for an operator's command
-    std::string name;
-    uint32_t boot = 0;  // the host's last known boot number
-    Kind kind = kMissing;
-    int64_t forgotten_unix_ms = 0;
-    int64_t dead_ms = 0;     // for how long the host has been dead, or since it left
-    bool needs_key = false;  // it is not known to use the sender's database
   };
   // A permanent host that has a certificate, and that this node has not met.
   struct Newcomer {
@@ -141,17 +142,17 @@ class Roster {
   // The permanent hosts that this node saw leave, with their addresses. The most recent come first.
   std::vector<std::pair<std::string, std::vector<Endpoint>>> Departed() const;
 
-  std::optional<Verdict> VerdictOn(const std::string& name) const;
+  std::optional<HostStatus> StatusOf(const std::string& name) const;
   // The tombstones, and the hosts that the member table has not shown since the start. The most
   // recent come first. For new members, the dead hosts of the member table follow, and those that
   // left and need a key.
-  std::vector<Verdict> VerdictsToCompare() const;
-  // Applies a member's verdict on a known host. Returns whether it changed the host's state.
-  bool Merge(const Verdict& verdict);
+  std::vector<HostStatus> StatusesToCompare() const;
+  // Applies a member's status of a known host. Returns whether it changed the host's state.
+  bool Merge(const HostStatus& status);
   // Adds a host that this node never met, if it is dead or needs a key. Returns whether it did.
-  // The only evidence is one member's verdict, so the host is not part of the census. An evicted
+  // The only evidence is one member's report, so the host is not part of the census. An evicted
   // host is not added.
-  bool AddUnverified(const Verdict& verdict);
+  bool AddUnverified(const HostStatus& status);
 
   // A newcomer is not part of the census, so only a CA replacement waits for it. It drops out when
   // it is met, forgotten or revoked, or after the retention time of dead hosts.
@@ -173,7 +174,7 @@ class Roster {
     bool is_awaited = false;
     bool is_unreported = false;       // it was awaited, and no event has reported its death
     bool is_unverified = false;       // from AddUnverified
-    bool needs_key = false;           // as in the verdict that added an unverified host
+    bool needs_key = false;           // as in the status that added an unverified host
     int64_t died_unix_ms = 0;         // 0: unknown
     std::vector<Endpoint> left_from;  // its addresses, if it has left
     bool is_shown = false;            // by the member table; set only during Update
@@ -203,7 +204,7 @@ class Roster {
   int64_t DeadMs(const Host& host) const;
   void AddTombstone(const std::string& name, const Host& host, uint32_t boot,
                     int64_t forgotten_unix_ms);
-  std::optional<Verdict> VerdictOnHost(const std::string& name, const Host& host) const;
+  std::optional<HostStatus> StatusOfHost(const std::string& name, const Host& host) const;
   void See(const MemberInfo& member, Host& host);
   void ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted);
   bool IsGone(const std::string& name, const Host& host) const;

@@ -23,11 +23,11 @@ bool NoteUnseenStops(const KeyRows& rows, const std::set<std::string>& down, Ros
   bool has_changed = false;
   for (const std::string& name : down) {
     const std::optional<const KeyMember*> row = rows.LookUpMember(name);
-    const std::optional<Roster::Verdict> known = roster.VerdictOn(name);
+    const std::optional<HostStatus> known = roster.StatusOf(name);
     if (!row || !known) continue;
-    const bool is_missed = known->kind == Roster::Verdict::kMissing && had_row.contains(name);
+    const bool is_missed = known->kind == HostStatus::kMissing && had_row.contains(name);
     if (*row != nullptr ? (*row)->trouble == codes::kLeft : is_replica && is_missed)
-      has_changed |= roster.Merge({name, known->boot, Roster::Verdict::kLeft});
+      has_changed |= roster.Merge({name, known->boot, HostStatus::kLeft});
   }
   return has_changed;
 }

@@ -386,7 +386,7 @@ TEST_F(HostFateTest, AFullRecordDoesNotTurnAReplacementIntoAnEviction) {
 }
 
 TEST_F(HostFateTest, ANewNodeListsADeadSuccessorButNoEvictedHost) {
-  const Roster::Verdict dead{"x", 1, Roster::Verdict::kDead};
+  const HostStatus dead{"x", 1, HostStatus::kDead};
   Evict(5'000);
   EXPECT_TRUE(c_.roster->IsEvicted("x"));
   EXPECT_THAT(c_.roster->NamesWith(HostFate::kEvicted), ElementsAre("x"));
@@ -429,7 +429,7 @@ TEST_F(KnownHostsTest, AnOutdatedRosterDoesNotSpread) {
   a_.Restart();
   a_.peers = {&newcomer, &settled};
   a_.Meet(b_);
-  EXPECT_FALSE(settled.roster->VerdictOn("x"));
+  EXPECT_FALSE(settled.roster->StatusOf("x"));
   for (FakeNode* node : {&a_, &newcomer}) node->RunFor(6);
   EXPECT_THAT(newcomer.Dead(), IsEmpty());
 }
@@ -529,7 +529,7 @@ TEST_F(KnownHostsTest, AnOldTombstoneDoesNotCoverAReturnOrAReusedName) {
 TEST_F(KnownHostsTest, OnlyForgetAppliesToEveryBoot) {
   a_.See("x", kDead);
   a_.Restart();
-  EXPECT_FALSE(a_.roster->Merge({"x", Roster::Verdict::kAnyBoot, Roster::Verdict::kLeft}));
+  EXPECT_FALSE(a_.roster->Merge({"x", HostStatus::kAnyBoot, HostStatus::kLeft}));
   EXPECT_THAT(a_.Dead(), ElementsAre("x"));
 }
 
