@@ -130,11 +130,11 @@ void MakeAdmissions(AgentParts& parts) {
       [&parts] {
         KeyReconciler& keys = *parts.keys;
         keys.UpdateIdentity();
-        auto gift = CollectJoinSecrets(parts.config, keys.keyring(), *parts.database,
-                                       parts.roster(), &keys.access());
+        auto bundle = CollectJoinSecrets(parts.config, keys.keyring(), *parts.database,
+                                         parts.roster(), &keys.access());
         // The new host recognizes the database by the current CA, which a restore may have erased.
-        if (gift.ok() && IsRemoteStore(parts.config)) keys.RecordIdentity().IgnoreError();
-        return gift;
+        if (bundle.ok() && IsRemoteStore(parts.config)) keys.RecordIdentity().IgnoreError();
+        return bundle;
       },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
   options.lock_voters = [&parts](const std::string& name, bool ask) {

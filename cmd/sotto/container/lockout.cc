@@ -73,7 +73,7 @@ absl::StatusOr<Joined> AskWithSecret(const Config& config, const ClusterAccess& 
   absl::Status usable = CheckSameCluster(config, joined, /*accept_new_ca=*/false);
   if (usable.ok()) usable = CheckInstallable(config, joined);
   if (usable.ok()) return joined;
-  WipeGift(&joined);
+  WipeJoinBundle(&joined);
   return usable;
 }
 
@@ -82,7 +82,7 @@ absl::Status CheckRejoinWithSecret(const Config& config, const AccessFlags& flag
   PendingKey key(config.tls.key);
   SOTTO_ASSIGN_OR_RETURN(Joined offer, AskWithSecret(config, access, &key, /*check_only=*/true));
   const absl::Status allowed = CheckNotEvicted(config, offer);
-  WipeGift(&offer);
+  WipeJoinBundle(&offer);
   if (ErrorCode(allowed) == codes::kEvicted) key.Remove();
   return allowed;
 }
@@ -122,7 +122,7 @@ absl::Status RejoinWithSecret(const Config& config, const ClusterAccess& access)
   SOTTO_ASSIGN_OR_RETURN(Joined joined, AskWithSecret(config, access, &key, /*check_only=*/false));
   UseAnsweringAddress(&joined);
   absl::Status installed = InstallIdentity(config, joined, key.pem());
-  WipeGift(&joined);
+  WipeJoinBundle(&joined);
   if (installed.ok()) key.Remove();
   return installed;
 }

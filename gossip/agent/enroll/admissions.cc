@@ -494,7 +494,7 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
 absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest& request,
                                                       const std::string& session) {
   SOTTO_ASSIGN_OR_RETURN(const Applicant applicant, CheckRequest(request, session));
-  SOTTO_ASSIGN_OR_RETURN(const ClusterGift gift, options_.gift());
+  SOTTO_ASSIGN_OR_RETURN(const JoinBundle bundle, options_.bundle());
   invite::JoinAnswer answer;
   answer.set_keeps_limits(true);
   answer.set_is_check(request.check_only());
@@ -504,23 +504,23 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
     SOTTO_RETURN_IF_ERROR(Announce(request.name(), *certificate));
     if (options_.on_admitted) options_.on_admitted(request.name(), *certificate);
     AddContacts(env_, &answer);
-    answer.set_key(gift.key);
-    answer.set_withheld(gift.withheld);
-    answer.set_key_generation(gift.generation);
-    answer.set_kek(gift.kek);
+    answer.set_key(bundle.key);
+    answer.set_withheld(bundle.withheld);
+    answer.set_key_generation(bundle.generation);
+    answer.set_kek(bundle.kek);
   }
   const TlsMaterial trust = env_.Tls();
   answer.set_cluster(options_.cluster);
   answer.set_authority(trust.ca_pem);
   answer.set_revoked(trust.crl_pem);
   answer.set_evicted(trust.evicted);
-  answer.set_uses_kek(!gift.kek.empty());
+  answer.set_uses_kek(!bundle.kek.empty());
   // The new key is known if the host repeats an interrupted rejoin.
   answer.set_knows_previous_key(HasKey(applicant.last_issued, applicant.previous_key) ||
                                 HasKey(applicant.last_issued, applicant.key) ||
                                 HasKey(applicant.in_use, applicant.previous_key));
-  answer.set_profile(gift.profile);
-  answer.set_store_url(gift.store_url);
+  answer.set_profile(bundle.profile);
+  answer.set_store_url(bundle.store_url);
   if (options_.lock_voters) {
     for (const auto& [name, state] : options_.lock_voters(request.name(), request.check_only())) {
       invite::JoinAnswer::LockVoter* voter = answer.add_lock_voters();

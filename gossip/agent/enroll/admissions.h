@@ -18,7 +18,7 @@
 #include "absl/status/statusor.h"
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/certs/issuer.h"
-#include "gossip/agent/enroll/cluster_gift.h"
+#include "gossip/agent/enroll/join_bundle.h"
 #include "gossip/agent/enroll/join_server.h"
 #include "gossip/agent/enroll/name_reuse.h"
 #include "gossip/agent/enroll/token_desk.h"
@@ -31,7 +31,7 @@ class Admissions final : public JoinHandler {
   struct Options {
     std::string cluster, state_dir;
     // Called for each host. May block.
-    std::function<absl::StatusOr<ClusterGift>()> gift;
+    std::function<absl::StatusOr<JoinBundle>()> bundle;
     // kDead or kLeft for a permanent host that the roster counts as down. May be null.
     std::function<std::optional<MemberState>(const std::string& name)> down_state = nullptr;
     // LeaseService::VoterStatesFor. May be null.

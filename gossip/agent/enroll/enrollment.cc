@@ -154,8 +154,9 @@ AgentConfig WithEnrollment(AgentConfig config, const Enrollment& enrollment) {
 Enrollment EnrollmentOf(const Joined& joined, const std::string& name, const InviteToken& token) {
   std::vector<std::string> contacts = joined.contacts;
   contacts.insert(contacts.end(), token.dns_names.begin(), token.dns_names.end());
-  return {joined.cluster,  name,    TokenIdOf(token), joined.gift.profile, joined.gift.store_url,
-          joined.uses_kek, contacts};
+  return {
+      joined.cluster,  name,    TokenIdOf(token), joined.bundle.profile, joined.bundle.store_url,
+      joined.uses_kek, contacts};
 }
 
 // Whether the issuer's offer fits this node. `trusted_ca` is a file, which is only read.
@@ -172,10 +173,10 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer,
                                    "replaced, set AgentOptions::accept_new_ca"));
   }
   SOTTO_RETURN_IF_ERROR(same);
-  if (!offer.gift.store_url.empty() && StoreOptionsOf(config).password.empty()) {
+  if (!offer.bundle.store_url.empty() && StoreOptionsOf(config).password.empty()) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, codes::kStorePasswordMissing,
-        absl::StrCat("this cluster uses the database ", RedactStoreUrl(offer.gift.store_url),
+        absl::StrCat("this cluster uses the database ", RedactStoreUrl(offer.bundle.store_url),
                      ", and a token has no password. Set store.password_file and "
                      "start again with the same token"));
   }

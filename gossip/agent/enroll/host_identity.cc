@@ -316,7 +316,7 @@ absl::Status InstallIdentity(const AgentConfig& config, const Joined& joined,
                          NodeState::Open(state_dir, config.node.cluster, config.node.name));
   // sottod does not start while this file exists: it could mix the new key with the former CA.
   SOTTO_RETURN_IF_ERROR(directory.WriteBytes(StateFile::kRejoinUnfinished, ""));
-  SOTTO_RETURN_IF_ERROR(WriteKek(config, joined.gift.kek));
+  SOTTO_RETURN_IF_ERROR(WriteKek(config, joined.bundle.kek));
   SOTTO_ASSIGN_OR_RETURN(const bool has_new_keys, ReplaceClusterKeys(config, joined));
   if (has_new_keys) SOTTO_RETURN_IF_ERROR(state->AcceptRollbackTo(0));
   for (const StateFileInfo& info : AllStateFiles()) {

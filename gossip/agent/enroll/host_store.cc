@@ -43,8 +43,8 @@ absl::StatusOr<KekRingRef> OwnKeks(const AgentConfig& config) {
 // is assumed to be that one.
 absl::StatusOr<KekRingRef> KeksFor(const AgentConfig& config, const Joined& joined) {
   absl::StatusOr<KekRingRef> own = OwnKeks(config);
-  if (own.ok() || joined.gift.kek.empty()) return own;
-  SOTTO_ASSIGN_OR_RETURN(const KekRef kek, ParseKekText(joined.gift.kek));
+  if (own.ok() || joined.bundle.kek.empty()) return own;
+  SOTTO_ASSIGN_OR_RETURN(const KekRef kek, ParseKekText(joined.bundle.kek));
   return KekRing::Create(kek, {});
 }
 
@@ -100,22 +100,22 @@ bool DeleteDefaultStore(const AgentConfig& config) {
 }
 
 bool IsKeyWithheld(const AgentConfig& config, const Joined& joined) {
-  return !joined.gift.withheld.empty() && IsServerStore(config);
+  return !joined.bundle.withheld.empty() && IsServerStore(config);
 }
 
 }  // namespace
 
 absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
-  if (!offer.gift.store_url.empty() && !IsServerStore(config)) {
-    return SettingsDiffer("the cluster keeps its key in " + RedactStoreUrl(offer.gift.store_url) +
+  if (!offer.bundle.store_url.empty() && !IsServerStore(config)) {
+    return SettingsDiffer("the cluster keeps its key in " + RedactStoreUrl(offer.bundle.store_url) +
                               ", but this host is configured for an SQLite file",
                           "Set store.url and store.password_file for that database");
   }
-  if (!offer.gift.store_url.empty() && offer.uses_kek && config.encryption.kek.empty()) {
+  if (!offer.bundle.store_url.empty() && offer.uses_kek && config.encryption.kek.empty()) {
     return SettingsDiffer("the cluster uses a key-encryption key, but this host has none",
                           "Set encryption.kek = \"file:PATH\" (join writes the file)");
   }
-  if (!offer.gift.store_url.empty() || IsRemoteStore(config)) return absl::OkStatus();
+  if (!offer.bundle.store_url.empty() || IsRemoteStore(config)) return absl::OkStatus();
   if (!offer.uses_kek) SOTTO_RETURN_IF_ERROR(OwnKeks(config).status());
   if (!IsServerStore(config)) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
@@ -129,11 +129,11 @@ absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
 
 absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {
   if (IsKeyWithheld(config, joined)) return true;
-  if (!joined.gift.store_url.empty() || IsRemoteStore(config)) return false;
+  if (!joined.bundle.store_url.empty() || IsRemoteStore(config)) return false;
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, KeksFor(config, joined));
   const KeyPolicy policy = KeyPolicyOf(config, std::move(keks));
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
-                         ParseClusterKeyText(joined.gift.key, joined.cluster, policy));
+                         ParseClusterKeyText(joined.bundle.key, joined.cluster, policy));
   const absl::StatusOr<bool> replaced = Replace(config, key, policy);
   const std::string code = ErrorCode(replaced.status());
   const bool is_damaged = code == codes::kDbCorrupt || code == codes::kDbNotADatabase;
@@ -143,14 +143,14 @@ absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined&
 absl::Status StoreWithheldKey(const AgentConfig& config, const Joined& joined) {
   if (!IsKeyWithheld(config, joined)) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const KekRingRef keks, KeksFor(config, joined));
-  SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, ParseClusterKeyText(joined.gift.key, joined.cluster,
+  SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, ParseClusterKeyText(joined.bundle.key, joined.cluster,
                                                                 KeyPolicyOf(config, keks)));
-  SOTTO_ASSIGN_OR_RETURN(key, WithGeneration(key, joined.gift.generation));
+  SOTTO_ASSIGN_OR_RETURN(key, WithGeneration(key, joined.bundle.generation));
   const AgentConfig::Node& node = config.node;
   SOTTO_RETURN_IF_ERROR(WriteKeyCache({node.state_dir, node.cluster, node.name},
                                       keks ? *keks : *PlainCacheKeks(),
                                       {UnixSeconds(), {{key, KeyState::kActive}}}));
-  return StateDirectory(node.state_dir).Write(StateFile::kAccessRemovals, joined.gift.withheld);
+  return StateDirectory(node.state_dir).Write(StateFile::kAccessRemovals, joined.bundle.withheld);
 }
 
 }  // namespace sotto

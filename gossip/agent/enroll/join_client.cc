@@ -64,10 +64,10 @@ void Take(invite::JoinAnswer answer, Joined* joined) {
   joined->authority_pem = std::move(*answer.mutable_authority());
   joined->revoked_pem = std::move(*answer.mutable_revoked());
   joined->evicted = std::move(*answer.mutable_evicted());
-  joined->gift = {std::move(*answer.mutable_key()), std::move(*answer.mutable_kek()),
-                  std::move(*answer.mutable_profile()), std::move(*answer.mutable_store_url())};
-  joined->gift.withheld = answer.withheld();
-  joined->gift.generation = answer.key_generation();
+  joined->bundle = {std::move(*answer.mutable_key()), std::move(*answer.mutable_kek()),
+                    std::move(*answer.mutable_profile()), std::move(*answer.mutable_store_url())};
+  joined->bundle.withheld = answer.withheld();
+  joined->bundle.generation = answer.key_generation();
 }
 
 absl::Status CheckClock(const invite::JoinAnswer& answer) {
@@ -166,9 +166,9 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
 
 }  // namespace
 
-void WipeGift(Joined* joined) {
-  WipeText(&joined->gift.key);
-  WipeText(&joined->gift.kek);
+void WipeJoinBundle(Joined* joined) {
+  WipeText(&joined->bundle.key);
+  WipeText(&joined->bundle.kek);
 }
 
 absl::StatusOr<Joined> AskToJoin(const InviteToken& token, const std::string& name,

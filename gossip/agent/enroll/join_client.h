@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "gossip/agent/enroll/cluster_gift.h"
+#include "gossip/agent/enroll/join_bundle.h"
 #include "gossip/agent/enroll/token.h"
 #include "sotto/member.h"
 
@@ -26,14 +26,14 @@ struct Joined {
   bool is_check = false;            // the token was not used: no certificate, contacts or secrets
   bool uses_kek = false;            // the inviting host has a key-encryption key
   bool knows_previous_key = false;  // the cluster has certified JoinOptions::previous_key_pem
-  ClusterGift gift;
+  JoinBundle bundle;
   Endpoint found_at;  // the inviting host
   Endpoint own;       // the local address of that connection, without a port
   std::map<std::string, std::string> lock_voters = {};  // their states, if this host is one of them
 };
 
 // Overwrites the cluster key and the KEK.
-void WipeGift(Joined* joined);
+void WipeJoinBundle(Joined* joined);
 
 struct JoinOptions {
   // Asks only whether joining would succeed.

@@ -658,9 +658,9 @@ Host& JoinWithWithheldKey(World& world, Host& issuer) {
   AgentConfig config = AgentOf(issuer).config;
   Joined joined;
   joined.cluster = kCluster;
-  joined.gift = CollectJoinSecrets(config, keys.keyring(), keys.parts().database,
-                                   keys.parts().roster, &keys.access())
-                    .value();
+  joined.bundle = CollectJoinSecrets(config, keys.keyring(), keys.parts().database,
+                                     keys.parts().roster, &keys.access())
+                      .value();
   config.node.name = host.name;
   config.node.state_dir = host.directory;
   world.Require(StoreWithheldKey(config, joined), "storing the key");

@@ -573,9 +573,9 @@ TEST_F(AgentScenario, AnEvictionOfAnUnknownHostStopsItsAdmission) {
   AgentParts& agent = AgentOf(second_);
   ASSERT_TRUE(agent.admissions->HostKey(TokenIdOf(token.value)).ok());
   // The issuer reads the cluster key after it has checked the request, and before it signs.
-  const auto evict = [&]() -> absl::StatusOr<ClusterGift> {
+  const auto evict = [&]() -> absl::StatusOr<JoinBundle> {
     EXPECT_TRUE(agent.evictor->Evict({.name = "web2", .rekey = true}).ok());
-    return ClusterGift();
+    return JoinBundle();
   };
   Admissions admissions(agent.env, agent.tokens.get(), {kCluster, second_.directory, evict});
   invite::JoinRequest request;

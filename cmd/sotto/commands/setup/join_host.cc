@@ -64,9 +64,9 @@ FirstConfig WithAnswer(FirstConfig first, const Joined& joined) {
                     [&](const std::string& bound) { return is_ipv6(bound) == is_ipv6(contact); });
     if (is_usable) params.join.push_back(contact);
   }
-  params.store_url = joined.gift.store_url;
+  params.store_url = joined.bundle.store_url;
   if (params.store_url.empty()) params.password_file.clear();
-  if (!joined.gift.profile.empty()) params.profile = joined.gift.profile;
+  if (!joined.bundle.profile.empty()) params.profile = joined.bundle.profile;
   return first;
 }
 
@@ -90,8 +90,8 @@ absl::StatusOr<Config> ConfigOf(const FirstConfig& first, const HostPlace& place
 // The configuration is written last, because it marks the host as set up.
 absl::Status WriteHost(const HostPlace& place, const SetupRequest& request,
                        const FirstConfig& first, const Joined& joined, const std::string& key_pem) {
-  if (!joined.gift.store_url.empty() && first.params.password_file.empty()) {
-    return NeedsPassword(joined.gift.store_url);
+  if (!joined.bundle.store_url.empty() && first.params.password_file.empty()) {
+    return NeedsPassword(joined.bundle.store_url);
   }
   SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(first, place));
   SOTTO_RETURN_IF_ERROR(InstallIdentity(config, joined, key_pem));
@@ -163,14 +163,14 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   const bool has_run = StateDirectory(place.state_dir).Has(StateFile::kNodeState);
   if (has_run || !flags.cluster.empty()) {
     SOTTO_ASSIGN_OR_RETURN(Joined offer, Ask(token, place, name, &key, /*check_only=*/true));
-    WipeGift(&offer);
+    WipeJoinBundle(&offer);
     SOTTO_RETURN_IF_ERROR(CheckWantedCluster(flags.cluster, offer));
     if (has_run) SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, first, offer));
   }
   SOTTO_ASSIGN_OR_RETURN(Joined joined, Ask(token, place, name, &key, /*check_only=*/false));
   // This request may have reached a different issuer than the check did.
   if (absl::Status status = CheckWantedCluster(flags.cluster, joined); !status.ok()) {
-    WipeGift(&joined);
+    WipeJoinBundle(&joined);
     return status;
   }
   UseAnsweringAddress(&joined);
@@ -184,7 +184,7 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   }
   absl::Status written = uses_password ? password.Install() : absl::OkStatus();
   if (written.ok()) written = WriteHost(place, {ToString(token), flags}, first, joined, key.pem());
-  WipeGift(&joined);
+  WipeJoinBundle(&joined);
   SOTTO_RETURN_IF_ERROR(written);
   if (!flags.no_start && !place.IsEmbedded()) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
   key.Remove();

@@ -323,7 +323,7 @@ absl::StatusOr<JoinedHost> RepeatIfWorking(Context& context, const ConfiguredHos
 absl::Status InstallAndWipe(const Config& config, const PendingKey& key, Joined* joined) {
   UseAnsweringAddress(joined);
   const absl::Status installed = InstallIdentity(config, *joined, key.pem());
-  WipeGift(joined);
+  WipeJoinBundle(joined);
   if (installed.ok()) return absl::OkStatus();
   return WithLine(WithLine(installed, "state", "sottod is stopped, and the rejoin is incomplete."),
                   "do", "Fix the cause, then run the same command again.");
@@ -374,7 +374,7 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
     return Repeat(context, host, request);
   }
   SOTTO_ASSIGN_OR_RETURN(Joined joined, std::move(offer));
-  WipeGift(&joined);
+  WipeJoinBundle(&joined);
   if (!flags.rejoin && IsWorkingMember(host, token, joined)) {
     key.Remove();
     context.err() << "warning: the token was not used, because this host is a working member. It "

@@ -69,23 +69,23 @@ absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& key
 
 }  // namespace
 
-absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
-                                               const LocalKeyring& keyring, Database& database,
-                                               const Roster& roster, AccessRemovals* access) {
-  ClusterGift gift;
-  gift.profile = config.gossip.profile;
+absl::StatusOr<JoinBundle> CollectJoinSecrets(const AgentConfig& config,
+                                              const LocalKeyring& keyring, Database& database,
+                                              const Roster& roster, AccessRemovals* access) {
+  JoinBundle bundle;
+  bundle.profile = config.gossip.profile;
   const KekRingRef keks = keyring.policy().keks;
   if (access != nullptr) {
     // A host imports its key into a local server, which may have been restored since the last step.
     if (!IsRemoteStore(config)) access->Probe(database);
-    gift.withheld = access->EncodeLost();
+    bundle.withheld = access->EncodeLost();
   }
-  if (IsRemoteStore(config) && gift.withheld.empty())
+  if (IsRemoteStore(config) && bundle.withheld.empty())
     SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, keyring, keks, roster));
-  if (keks != nullptr) gift.kek = EncodeBase64(keks->active()->secret().view());
+  if (keks != nullptr) bundle.kek = EncodeBase64(keks->active()->secret().view());
   if (IsRemoteStore(config)) {
-    gift.store_url = config.store.url;
-    if (gift.withheld.empty()) return gift;
+    bundle.store_url = config.store.url;
+    if (bundle.withheld.empty()) return bundle;
   }
   const NodeKeys ring = keyring.ring();
   const NodeKey* sealing = ring.Find(ring.sealing);
@@ -93,9 +93,9 @@ absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMissing,
                       "the inviting host has no cluster key");
   }
-  gift.generation = sealing->key->generation();
-  gift.key = EncodeBase64(sealing->key->secret().view());
-  return gift;
+  bundle.generation = sealing->key->generation();
+  bundle.key = EncodeBase64(sealing->key->secret().view());
+  return bundle;
 }
 
 }  // namespace sotto

@@ -3,7 +3,7 @@
 #define SOTTO_GOSSIP_AGENT_KEYS_EXCHANGE_JOIN_SECRETS_H_
 
 #include "absl/status/statusor.h"
-#include "gossip/agent/enroll/cluster_gift.h"
+#include "gossip/agent/enroll/join_bundle.h"
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/keys/database/access_removals.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
@@ -15,10 +15,10 @@ namespace sotto {
 // key there. Otherwise it has the key and its KEK. FAILED_PRECONDITION KEY_MISSING.
 // ISSUER_NOT_SYNCED: the host would not get the current key from the server. Blocks on `database`.
 // While `access` withholds the key from the server, the result has the key too.
-absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
-                                               const LocalKeyring& keyring, Database& database,
-                                               const Roster& roster,
-                                               AccessRemovals* access = nullptr);
+absl::StatusOr<JoinBundle> CollectJoinSecrets(const AgentConfig& config,
+                                              const LocalKeyring& keyring, Database& database,
+                                              const Roster& roster,
+                                              AccessRemovals* access = nullptr);
 
 }  // namespace sotto
 

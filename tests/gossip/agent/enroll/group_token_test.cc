@@ -44,7 +44,8 @@ class GroupTest : public JoinTest {
     SOTTO_ASSERT_OK(InstallAuthority(second_.folder.path(), authority));
     second_.issuer = std::make_unique<IssuerParts>(
         Admissions::Options{
-            kCluster, second_.folder.path(), [this] { return absl::StatusOr<ClusterGift>(Gift()); },
+            kCluster, second_.folder.path(),
+            [this] { return absl::StatusOr<JoinBundle>(Bundle()); },
             [others](const std::string& name) { return name == "gw-1" ? others : std::nullopt; }},
         [](const LogRecord&) {});
     NodeOptions options = Options("gw-2");

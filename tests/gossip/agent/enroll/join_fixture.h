@@ -67,10 +67,10 @@ class JoinTest : public NodeTest {
     Admissions::Options options;
     options.cluster = kCluster;
     options.state_dir = folder_.path();
-    options.gift = [this]() -> absl::StatusOr<ClusterGift> {
-      ++gifts_;
-      if (gift_) return gift_();
-      return Gift();
+    options.bundle = [this]() -> absl::StatusOr<JoinBundle> {
+      ++bundles_;
+      if (bundle_) return bundle_();
+      return Bundle();
     };
     const LogSink log = [this](const LogRecord& record) {
       const std::lock_guard lock(mutex_);
@@ -102,7 +102,7 @@ class JoinTest : public NodeTest {
     SOTTO_ASSERT_OK(AtomicWrite(folder + "/ca.crt", authority.certificate_pem, 0644));
     SOTTO_ASSERT_OK(AtomicWrite(folder + "/ca.key", authority.key_pem, 0600));
   }
-  ClusterGift Gift() const { return {"the cluster's key", "the KEK", "local", ""}; }
+  JoinBundle Bundle() const { return {"the cluster's key", "the KEK", "local", ""}; }
   InviteToken Invite(const InviteParams& params = {}) {
     auto token = issuer_->tokens.Create(params);
     SOTTO_EXPECT_OK(token);
@@ -176,8 +176,8 @@ class JoinTest : public NodeTest {
   }
 
   const TempDir folder_;
-  std::function<absl::StatusOr<ClusterGift>()> gift_;  // null: Gift()
-  std::atomic<int> gifts_{0};
+  std::function<absl::StatusOr<JoinBundle>()> bundle_;  // null: Bundle()
+  std::atomic<int> bundles_{0};
   std::mutex mutex_;
   std::vector<std::string> log_;
   AgentQueries queries_;

@@ -82,10 +82,10 @@ TEST_F(JoinTest, AJoiningHostReceivesAllThatAMemberNeeds) {
   EXPECT_THAT(joined->contacts, ElementsAre(Address(*node_)));
   EXPECT_EQ(ToString(joined->found_at), Address(*node_));
   EXPECT_EQ(ToString(joined->own), "127.0.0.1:0");
-  EXPECT_EQ(joined->gift.key, "the cluster's key");
-  EXPECT_EQ(joined->gift.kek, "the KEK");
-  EXPECT_EQ(joined->gift.profile, "local");
-  EXPECT_EQ(joined->gift.store_url, "");
+  EXPECT_EQ(joined->bundle.key, "the cluster's key");
+  EXPECT_EQ(joined->bundle.kek, "the KEK");
+  EXPECT_EQ(joined->bundle.profile, "local");
+  EXPECT_EQ(joined->bundle.store_url, "");
   EXPECT_TRUE(HasAdmitted("gw-2"));
   EXPECT_THAT(Log(), Not(HasSubstr("the cluster's key")));
 
@@ -246,7 +246,7 @@ TEST_F(JoinTest, AHostWithoutATokenLearnsNothingAboutTheCluster) {
   ASSERT_TRUE(guest.is_connected());
   EXPECT_GT(guest.HostCertificate().size(), 100u);
   expect_silence(guest.HostCertificate());
-  EXPECT_EQ(gifts_, 0);
+  EXPECT_EQ(bundles_, 0);
 }
 
 TEST_F(JoinTest, RefusesInvalidAndTakenNames) {
@@ -290,7 +290,7 @@ TEST_F(JoinTest, InvitingAndJoiningRequireTheCaKey) {
 TEST_F(JoinTest, OnlyADatabaseProblemMakesTheRefusalTemporary) {
   const InviteToken token = Invite();
   for (const auto code : {absl::StatusCode::kUnavailable, absl::StatusCode::kPermissionDenied}) {
-    gift_ = [code]() -> absl::StatusOr<ClusterGift> {
+    bundle_ = [code]() -> absl::StatusOr<JoinBundle> {
       return CodedError(code, "ISSUER_NOT_SYNCED", "not now");
     };
     const absl::Status status = AskToJoin(token, "gw-2", NewKey(), kWithin).status();
@@ -301,14 +301,14 @@ TEST_F(JoinTest, OnlyADatabaseProblemMakesTheRefusalTemporary) {
 
 TEST_F(JoinTest, EachRefusalHasACode) {
   const InviteToken token = Invite();
-  gift_ = []() -> absl::StatusOr<ClusterGift> { return absl::UnknownError("who knows"); };
+  bundle_ = []() -> absl::StatusOr<JoinBundle> { return absl::UnknownError("who knows"); };
   EXPECT_THAT(AskToJoin(token, "gw-2", NewKey(), kWithin), HasCode("INTERNAL"));
-  gift_ = [] {
-    return absl::StatusOr<ClusterGift>(
+  bundle_ = [] {
+    return absl::StatusOr<JoinBundle>(
         CodedError(absl::StatusCode::kFailedPrecondition, "KEY_MISSING", "no key"));
   };
   EXPECT_THAT(AskToJoin(token, "gw-2", NewKey(), kWithin), HasCode("KEY_MISSING"));
-  gift_ = nullptr;
+  bundle_ = nullptr;
   SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin)) << "no refusal has counted";
   const auto channel = Connect(token);
   SOTTO_ASSERT_OK(channel);
@@ -352,7 +352,7 @@ TEST_F(JoinTest, ACheckUsesNoTokenAndRevealsNoSecret) {
   EXPECT_TRUE(offer->is_check);
   EXPECT_TRUE(offer->uses_kek);
   EXPECT_EQ(offer->cluster, kCluster);
-  EXPECT_EQ(offer->gift.key + offer->gift.kek + offer->certificate_pem + offer->evicted, "");
+  EXPECT_EQ(offer->bundle.key + offer->bundle.kek + offer->certificate_pem + offer->evicted, "");
   SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin));
 }
 
@@ -511,9 +511,9 @@ TEST_F(JoinTest, ConnectionsBeyondTheQueueLimitAreRejected) {
 TEST_F(JoinTest, StopWaitsOnlyForRequestsInProgress) {
   const InviteToken token = Invite({.uses = 20});
   std::promise<void> release;
-  gift_ = [&, released = release.get_future().share()] {
+  bundle_ = [&, released = release.get_future().share()] {
     released.wait();
-    return absl::StatusOr<ClusterGift>(Gift());
+    return absl::StatusOr<JoinBundle>(Bundle());
   };
   std::vector<std::future<absl::Status>> guests;
   for (int i = 0; i < 10; ++i) {
@@ -521,7 +521,7 @@ TEST_F(JoinTest, StopWaitsOnlyForRequestsInProgress) {
       return AskToJoin(token, absl::StrCat("gw-", i + 2), NewKey(), kWithin).status();
     }));
   }
-  ASSERT_TRUE(Eventually([&] { return gifts_ == 4; }));
+  ASSERT_TRUE(Eventually([&] { return bundles_ == 4; }));
   std::atomic<bool> has_stopped{false};
   auto stopped = std::async(std::launch::async, [&] {
     issuer_->server.Stop();
@@ -539,7 +539,7 @@ TEST_F(JoinTest, StopWaitsOnlyForRequestsInProgress) {
   EXPECT_FALSE(has_stopped);
   release.set_value();
   stopped.get();
-  EXPECT_EQ(gifts_, 4);
+  EXPECT_EQ(bundles_, 4);
   // This host's retries overlap with those of the rejected guests.
   EXPECT_THAT(AskToJoin(token, "gw-2", NewKey(), kWithin), HasCode("JOIN_UNREACHABLE"));
   int joined = 0;
@@ -569,9 +569,9 @@ TEST_F(JoinTest, SlowHostsDoNotDelayAnother) {
   const InviteToken token = Invite({.uses = 2});
   std::promise<void> release;
   std::atomic<bool> is_waiting{false};
-  gift_ = [&, released = release.get_future().share()] {
+  bundle_ = [&, released = release.get_future().share()] {
     if (!is_waiting.exchange(true)) released.wait();
-    return absl::StatusOr<ClusterGift>(Gift());
+    return absl::StatusOr<JoinBundle>(Bundle());
   };
   auto slow = std::async(std::launch::async,
                          [&] { return AskToJoin(token, "slow", NewKey(), kWithin).status(); });

@@ -1,6 +1,6 @@
 // The secrets and settings that a joining host receives in addition to its certificate.
-#ifndef SOTTO_GOSSIP_AGENT_ENROLL_CLUSTER_GIFT_H_
-#define SOTTO_GOSSIP_AGENT_ENROLL_CLUSTER_GIFT_H_
+#ifndef SOTTO_GOSSIP_AGENT_ENROLL_JOIN_BUNDLE_H_
+#define SOTTO_GOSSIP_AGENT_ENROLL_JOIN_BUNDLE_H_
 
 #include <cstdint>
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace sotto {
 
-struct ClusterGift {
+struct JoinBundle {
   // The cluster key and the KEK, in their file formats. `key` is empty if the host reads it
   // from a shared database.
   WipedText key, kek;
@@ -26,4 +26,4 @@ inline constexpr uint32_t kEnrollVersion = 1;
 
 }  // namespace sotto
 
-#endif  // SOTTO_GOSSIP_AGENT_ENROLL_CLUSTER_GIFT_H_
+#endif  // SOTTO_GOSSIP_AGENT_ENROLL_JOIN_BUNDLE_H_
