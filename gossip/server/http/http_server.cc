@@ -91,7 +91,7 @@ class Loop final : public HttpLoop {
 class Session;
 
 // State shared by the sessions of one listener.
-struct Door {
+struct ListenerState {
   HttpLimits limits;
   HttpHandler* handler = nullptr;
   TlsContextSource tls;         // null for plain HTTP
@@ -107,7 +107,8 @@ struct Shared {
   size_t busy = 0;  // requests whose response is not sent yet
   bool stopping = false;
 
-  std::list<Door> doors;  // The mutex guards the list. Only the server's thread uses the entries.
+  // The mutex guards the list. Only the server's thread uses the entries.
+  std::list<ListenerState> listener_states;
   // Declared last, so it is destroyed first. Its handlers own sessions, which use the fields above.
   asio::io_context io{1};
 };
@@ -134,21 +135,21 @@ class Busy {
 class Session final : public HttpCall, public std::enable_shared_from_this<Session> {
  public:
   // If `has_room` is false, the session answers one request with API_BUSY.
-  Session(Shared* shared, Door* door, stream_protocol::socket socket, bool has_room)
+  Session(Shared* shared, ListenerState* listener, stream_protocol::socket socket, bool has_room)
       : shared_(shared),
-        door_(door),
+        listener_(listener),
         has_room_(has_room),
-        stream_(std::move(socket), door->tls ? door->tls() : nullptr),
+        stream_(std::move(socket), listener->tls ? listener->tls() : nullptr),
         buffer_(kReadBufferBytes),
         timer_(shared->io) {
-    if (has_room_) door_->sessions.insert(this);
-    if (!has_room_) ++door_->turned_away;
+    if (has_room_) listener_->sessions.insert(this);
+    if (!has_room_) ++listener_->turned_away;
   }
   ~Session() override {
-    if (!has_room_) --door_->turned_away;
-    door_->sessions.erase(this);
-    door_->streams.erase(this);
-    door_->waits.erase(this);
+    if (!has_room_) --listener_->turned_away;
+    listener_->sessions.erase(this);
+    listener_->streams.erase(this);
+    listener_->waits.erase(this);
   }
 
   void Begin();
@@ -162,7 +163,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   void RefuseAtStop();
   // Closes the connection to free its slot.
   void GiveWay() {
-    door_->sessions.erase(this);
+    listener_->sessions.erase(this);
     stream_.plain().close();
   }
 
@@ -199,7 +200,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   void WatchForEnd();
 
   Shared* const shared_;
-  Door* const door_;
+  ListenerState* const listener_;
   const bool has_room_;
   HttpWire stream_;
   beast::flat_buffer buffer_;
@@ -225,7 +226,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
 void Session::Begin() {
   if (!stream_.is_secure()) return Read();
   waits_since_ = std::chrono::steady_clock::now();
-  stream_.plain().expires_after(has_room_ ? door_->limits.deadline : kPartingTime);
+  stream_.plain().expires_after(has_room_ ? listener_->limits.deadline : kPartingTime);
   stream_.plain().async_read_some(asio::buffer(scratch_),
                                   [self = shared_from_this()](error_code error, size_t bytes) {
                                     if (!error) self->Handshake(bytes);
@@ -262,7 +263,7 @@ void Session::Read() {
   parser_->header_limit(HttpServer::kHeaderBytesMax);
   parser_->body_limit(UINT64_MAX);  // until the target is known
   waits_since_ = std::chrono::steady_clock::now();
-  const std::chrono::milliseconds limit = has_room_ ? door_->limits.deadline : kPartingTime;
+  const std::chrono::milliseconds limit = has_room_ ? listener_->limits.deadline : kPartingTime;
   stream_.plain().expires_after(stream_.is_secure() ? limit + kPartingTime : limit);
   if (stream_.is_secure()) EndInputAfter(limit);
   if (buffer_.size() > 0) return ReadRequest();  // a pipelined request
@@ -296,10 +297,10 @@ void Session::ReadRequest() {
 
 void Session::OnHeader(error_code error) {
   if (error || parser_->is_done()) return OnRead(error);
-  body_bytes_max_ = door_->limits.body_bytes_max;
+  body_bytes_max_ = listener_->limits.body_bytes_max;
   if (has_room_) {
     body_bytes_max_ =
-        door_->handler->BodyBytesMax(std::string(parser_->get().target()), body_bytes_max_);
+        listener_->handler->BodyBytesMax(std::string(parser_->get().target()), body_bytes_max_);
   }
   const uint64_t length = parser_->content_length().value_or(0);
   if (length > body_bytes_max_) {
@@ -335,7 +336,7 @@ std::optional<std::chrono::steady_clock::time_point> Session::IdleSince() {
 
 void Session::Refuse(int http_status, std::string_view code, std::string_view message) {
   keep_alive_ = is_head_ = false;
-  Answer(door_->handler->Refusal(http_status, code, message));
+  Answer(listener_->handler->Refusal(http_status, code, message));
 }
 
 // A target such as "http://host/path" names the host and overrides the Host header.
@@ -394,7 +395,7 @@ void Session::OnRead(error_code error) {
   }
   request.body = std::move(message.body());
   stream_.plain().expires_never();
-  door_->handler->Handle(std::move(request), shared_from_this());
+  listener_->handler->Handle(std::move(request), shared_from_this());
 }
 
 // Formats the header manually, as for streams, because Beast's serializer is slow to compile.
@@ -412,10 +413,10 @@ std::string HeadOf(const HttpResponse& reply, bool keep_alive) {
 }
 
 void Session::Answer(const HttpResponse& reply) {
-  door_->streams.erase(this);
-  door_->waits.erase(this);
+  listener_->streams.erase(this);
+  listener_->waits.erase(this);
   const bool is_crowded =
-      door_->sessions.size() > door_->limits.connections_max / 2 + door_->waits.size();
+      listener_->sessions.size() > listener_->limits.connections_max / 2 + listener_->waits.size();
   bool keep_alive = keep_alive_ && !reply.close && !(reply.close_if_crowded && is_crowded);
   {
     std::lock_guard lock(shared_->mutex);
@@ -429,7 +430,7 @@ void Session::Answer(const HttpResponse& reply) {
   const std::array<asio::const_buffer, 2> parts = {
       asio::buffer(out_) + sent,
       secret ? asio::const_buffer(secret->view().data(), secret->size()) : asio::const_buffer()};
-  stream_.plain().expires_after(door_->limits.deadline);
+  stream_.plain().expires_after(listener_->limits.deadline);
   asio::async_write(stream_, parts,
                     [self = shared_from_this(), secret, keep_alive](error_code error, size_t) {
                       self->OnAnswered(keep_alive && !error);
@@ -465,13 +466,13 @@ void RefuseUnhandled(int fd, HttpHandler& handler, bool has_request) {
 
 void Session::RefuseAtStop() {
   if (!parser_ || (!waits_since_ && !unfinished_since_) || stream_.is_secure()) return;
-  RefuseUnhandled(socket(), *door_->handler,
+  RefuseUnhandled(socket(), *listener_->handler,
                   unfinished_since_ || (first_byte_ != nullptr && *first_byte_ != '\0'));
 }
 
 void Session::Close() {
-  door_->streams.erase(this);
-  door_->waits.erase(this);
+  listener_->streams.erase(this);
+  listener_->waits.erase(this);
   parser_.reset();
   waits_since_ = std::chrono::steady_clock::now();
   if (std::exchange(is_closing_, true)) return;
@@ -497,21 +498,21 @@ void Session::Cut() {
 // ---- event streams ------------------------------------------------------------------------------
 
 bool Session::ReserveWait(size_t waits_max) {
-  if (door_->waits.size() >= waits_max) return false;
-  door_->waits.insert(this);
+  if (listener_->waits.size() >= waits_max) return false;
+  listener_->waits.insert(this);
   return true;
 }
 
 bool Session::ReserveStream() {
-  const auto counts = [this](Session* stream) { return !door_->waits.contains(stream); };
-  const auto open = static_cast<size_t>(std::ranges::count_if(door_->streams, counts));
-  if (open >= door_->limits.streams_max) return false;
-  door_->streams.insert(this);
+  const auto counts = [this](Session* stream) { return !listener_->waits.contains(stream); };
+  const auto open = static_cast<size_t>(std::ranges::count_if(listener_->streams, counts));
+  if (open >= listener_->limits.streams_max) return false;
+  listener_->streams.insert(this);
   return true;
 }
 
 void Session::Stream(std::shared_ptr<HttpStream> stream) {
-  door_->streams.insert(this);
+  listener_->streams.insert(this);
   busy_.reset();
   events_ = std::move(stream);
   stream_.plain().expires_never();
@@ -536,7 +537,8 @@ void Session::Pump() {
 
 void Session::WriteStream() {
   writing_ = true;
-  if (events_->has_write_deadline()) stream_.plain().expires_after(door_->limits.stream_deadline);
+  if (events_->has_write_deadline())
+    stream_.plain().expires_after(listener_->limits.stream_deadline);
   asio::async_write(stream_, asio::buffer(out_),
                     [self = shared_from_this()](error_code error, size_t) {
                       self->writing_ = false;
@@ -548,7 +550,7 @@ void Session::WriteStream() {
 
 // Sends periodic comments, so that the client and proxies know that the stream is alive.
 void Session::WaitForComment() {
-  timer_.expires_after(door_->limits.comment_interval);
+  timer_.expires_after(listener_->limits.comment_interval);
   timer_.async_wait([weak = weak_from_this()](error_code error) {
     const auto self = weak.lock();
     if (error || !self || self->is_closing_) return;
@@ -575,9 +577,9 @@ void Session::WatchForEnd() {
 
 class Listener {
  public:
-  Listener(Shared* shared, Door* door, int fd)
+  Listener(Shared* shared, ListenerState* state, int fd)
       : shared_(shared),
-        door_(door),
+        state_(state),
         protocol_(FamilyOf(fd), 0),
         acceptor_(shared->io, protocol_, fd),
         back_off_(shared->io),
@@ -590,7 +592,7 @@ class Listener {
     acceptor_.async_wait(asio::socket_base::wait_read, [this](error_code error) {
       if (error == asio::error::operation_aborted || !acceptor_.is_open()) return;
       const bool may_wait =
-          is_local() && silent_.size() + ready_.size() < door_->limits.pending_max;
+          is_local() && silent_.size() + ready_.size() < state_->limits.pending_max;
       if (!error && !may_wait && (!ready_.empty() || WaitsForRoom()))
         return AcceptAfter(kRoomCheckInterval);
       stream_protocol::socket socket(shared_->io);
@@ -606,7 +608,7 @@ class Listener {
         } else {
           Admit(std::move(socket));
         }
-        if (door_->turned_away < kTurnedAwayMax) return Accept();
+        if (state_->turned_away < kTurnedAwayMax) return Accept();
       }
       // Out of descriptors: without a pause this would spin.
       AcceptAfter(kAcceptBackOff);
@@ -616,8 +618,8 @@ class Listener {
   void RefuseAtStop() {
     if (!is_local()) return;
     Close();
-    for (Session* session : door_->sessions) session->RefuseAtStop();
-    const auto refuse = [this](int fd) { RefuseUnhandled(fd, *door_->handler, false); };
+    for (Session* session : state_->sessions) session->RefuseAtStop();
+    const auto refuse = [this](int fd) { RefuseUnhandled(fd, *state_->handler, false); };
     for (const auto& waiter : silent_) refuse(waiter->socket.native_handle());
     for (stream_protocol::socket& socket : ready_) refuse(socket.native_handle());
   }
@@ -629,7 +631,7 @@ class Listener {
       while (true) {
         const Descriptor queued(accept4(acceptor_.native_handle(), nullptr, nullptr, SOCK_CLOEXEC));
         if (!queued.ok()) break;
-        RefuseUnhandled(queued.get(), *door_->handler, false);
+        RefuseUnhandled(queued.get(), *state_->handler, false);
       }
     }
     error_code ignored;
@@ -645,13 +647,13 @@ class Listener {
 
   void Admit(stream_protocol::socket socket) {
     const bool has_room = HasRoom() || MakeRoom();
-    std::make_shared<Session>(shared_, door_, std::move(socket), has_room)->Begin();
+    std::make_shared<Session>(shared_, state_, std::move(socket), has_room)->Begin();
   }
 
   // A busy client can take seconds to write to its new connections. Until then, they need no slot.
   void AwaitRequest(stream_protocol::socket socket) {
     const auto waiter = std::make_shared<Silent>(
-        Silent{std::move(socket), asio::steady_timer(shared_->io, door_->limits.deadline)});
+        Silent{std::move(socket), asio::steady_timer(shared_->io, state_->limits.deadline)});
     silent_.insert(waiter);
     const std::weak_ptr<Silent> weak = waiter;
     waiter->deadline.async_wait([this, weak](error_code) { silent_.erase(weak.lock()); });
@@ -664,7 +666,7 @@ class Listener {
   }
 
   void AdmitReady() {
-    while (!ready_.empty() && !WaitsForRoom() && door_->turned_away < kTurnedAwayMax) {
+    while (!ready_.empty() && !WaitsForRoom() && state_->turned_away < kTurnedAwayMax) {
       const bool had_room = HasRoom();
       Admit(std::move(ready_.front()));
       ready_.pop_front();
@@ -686,7 +688,7 @@ class Listener {
 
   bool is_local() const { return protocol_.family() == AF_UNIX; }
   bool HasRoom() const {
-    return door_->sessions.size() < door_->limits.connections_max + door_->waits.size();
+    return state_->sessions.size() < state_->limits.connections_max + state_->waits.size();
   }
 
   void AcceptAfter(std::chrono::milliseconds pause) {
@@ -724,7 +726,7 @@ class Listener {
   Session* Oldest(std::chrono::milliseconds age, Since since) const {
     auto oldest = std::chrono::steady_clock::now() - age;
     Session* found = nullptr;
-    for (Session* session : door_->sessions) {
+    for (Session* session : state_->sessions) {
       const auto moment = since(*session);
       if (!moment || *moment > oldest) continue;
       oldest = *moment;
@@ -734,7 +736,7 @@ class Listener {
   }
 
   Shared* const shared_;
-  Door* const door_;
+  ListenerState* const state_;
   const stream_protocol protocol_;
   asio::basic_socket_acceptor<stream_protocol> acceptor_;
   asio::steady_timer back_off_;
@@ -763,12 +765,12 @@ class HttpServer::Impl {
 
   void Listen(int listener, const HttpLimits& limits, HttpHandler* handler, TlsContextSource tls) {
     std::unique_lock lock(shared_.mutex);
-    Door& door = shared_.doors.emplace_back();
+    ListenerState& state = shared_.listener_states.emplace_back();
     lock.unlock();
-    door.limits = limits;
-    door.handler = handler;
-    door.tls = std::move(tls);
-    Listener& made = listeners_.emplace_back(&shared_, &door, listener);
+    state.limits = limits;
+    state.handler = handler;
+    state.tls = std::move(tls);
+    Listener& made = listeners_.emplace_back(&shared_, &state, listener);
     asio::post(shared_.io, [&made] { made.Accept(); });
   }
 
@@ -803,8 +805,8 @@ class HttpServer::Impl {
   std::vector<Session*> Streams() {
     std::lock_guard lock(shared_.mutex);
     std::vector<Session*> out;
-    for (const Door& door : shared_.doors) {
-      out.insert(out.end(), door.streams.begin(), door.streams.end());
+    for (const ListenerState& state : shared_.listener_states) {
+      out.insert(out.end(), state.streams.begin(), state.streams.end());
     }
     return out;
   }
