@@ -127,6 +127,22 @@ class Responders(unittest.TestCase):
             self.assertEqual(process.wait(LIMIT_S), 7)
         self.wait_for_answer("fatal", b"")
 
+    def test_a_forked_child_neither_ends_a_responder_nor_hides_its_death(self):
+        program = ("import os, sys, sotto_client\n"
+                   "client = sotto_client.Client(sys.argv[1])\n"
+                   "queries = client.queries('forked')\n"
+                   "if not os.fork(): print(flush=True); sys.stdin.read(); os._exit(0)\n"
+                   "for query in queries: client.answer(query, 'parent')")
+        with subprocess.Popen([sys.executable, "-c", program, self.app_path],
+                              cwd=f"{ROOT}/cmd/python", stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as parent:
+            try:
+                parent.stdout.readline()
+                self.assertEqual(self.ask("forked").result().answers, {"b": b"parent"})
+            finally:
+                parent.kill()
+            self.wait_for_answer("forked", b"")
+
     def expect_only_marker(self, queries, marker):
         """Checks that the next item of `queries` is a new query with the name `marker`."""
         result = self.ask(marker)

@@ -9,6 +9,7 @@ import math
 import os
 import string
 import time
+import weakref
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from typing import Any, cast
 from urllib.parse import quote, urlencode
@@ -23,6 +24,7 @@ from .subscription import Subscription
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "LOCK_LIMIT", "LOCK_NOT_ELIGIBLE", "API_BUSY",
               "DAEMON_TIMEOUT", "DAEMON_GONE")
 _quote_topic = functools.lru_cache(maxsize=1024)(functools.partial(quote, safe=""))
+_STREAMS: weakref.WeakSet[_Connection] = weakref.WeakSet()
 
 
 class Client:
@@ -300,7 +302,9 @@ class Client:
         method, deadline = "GET" if body is None else "POST", math.inf
         while True:
             try:
-                for event in self._open(method, target(), body, SILENCE_S).read_events():
+                stream = self._open(method, target(), body, SILENCE_S)
+                _STREAMS.add(stream)
+                for event in stream.read_events():
                     is_patient, deadline = True, math.inf
                     yield event
             except SottoError as error:
@@ -309,6 +313,15 @@ class Client:
                 if not is_patient or error.code not in PASSING or time.monotonic() > deadline:
                     raise
             time.sleep(0.1)
+
+
+def _close_inherited_streams() -> None:
+    """A child's copy of a responder's socket would hide the parent's end from sottod."""
+    for stream in _STREAMS:
+        stream.close()
+
+
+os.register_at_fork(after_in_child=_close_inherited_streams)
 
 
 def _names(names: str | Iterable[str]) -> list[str]:
