@@ -73,8 +73,8 @@ struct AgentOptions : AgentConfig {
   // `on_lease_datagram`. `state` already holds the stored keys.
   std::function<void(NodeOptions&)> configure_node{};
 
-  // During a partition, the instances of lost members can stay served while their ports accept
-  // connections (ServiceInstance::stale). This turns that off for the named services, or "*".
+  // During a partition, the instances of lost members can stay served while they pass this node's
+  // probes (ServiceInstance::stale). This turns that off for the named services, or "*".
   std::vector<std::string> never_stale{};
 };
 

@@ -59,7 +59,7 @@ struct ProtocolOptions {
   int suspicion_alpha = 4;
   int suspicion_beta = 6;
   int suspicion_confirmations = 3;
-  // Local health score saturates here; interval and timeout are multiplied by score + 1.
+  // The highest local health score. A probe's timeout and duration are multiplied by score + 1.
   int health_score_max = 8;
   LifeguardOptions lifeguard{};
 
