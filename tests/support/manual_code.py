@@ -49,23 +49,33 @@ INCLUDE = re.compile(r"^#include .*\n", re.M)
 
 class Program(NamedTuple):
     name: str
-    files: dict[str, str]  # sources and headers, by file name
+    files: dict[str, str]  # sources and headers, by relative path
 
     @property
     def sources(self) -> list[str]:
         return [name for name in self.files if name.endswith(".cc")]
 
     @property
-    def library(self) -> str:
-        """The part of sotto to link: "sotto", "server" or "testing"."""
-        text = "".join(self.files.values())
-        return next((name for name in ("testing", "server") if f"<sotto/{name}.h>" in text),
-                    "sotto")
+    def libraries(self) -> list[str]:
+        """The parts of sotto to link: "server", "testing" or both, or else "sotto"."""
+        return [name for name in ("server", "testing") if self.includes(f"sotto/{name}.h")
+                ] or ["sotto"]
+
+    @property
+    def is_unit_test(self) -> bool:
+        return self.includes("gtest/gtest.h")
+
+    def includes(self, header: str) -> bool:
+        return any(f"#include <{header}>" in text for text in self.files.values())
+
+    def below(self, directory: str) -> "Program":
+        return Program(self.name,
+                       {f"{directory}/{path}": text for path, text in self.files.items()})
 
     def write(self, folder: pathlib.Path) -> None:
-        folder.mkdir(parents=True)
-        for name, text in self.files.items():
-            (folder / name).write_text(text, "utf-8")
+        for path, text in self.files.items():
+            (folder / path).parent.mkdir(parents=True, exist_ok=True)
+            (folder / path).write_text(text, "utf-8")
 
 
 def read_tree(root: pathlib.Path = ROOT) -> Manual:
@@ -151,9 +161,16 @@ def programs(manual: Manual) -> list[Program]:
 
 
 def frozen_programs() -> list[Program]:
-    """The programs of all releases. Each name starts with the release, as in `v0_9_0_`."""
-    return [program._replace(name=f"v{path.stem.replace('.', '_')}_{program.name}")
-            for path in sorted(RELEASED.glob("*.md")) for program in programs(read_frozen(path))]
+    """The programs of all releases. Each name starts with the release, as in `v0_9_0_`.
+
+    A release's VERSION.cc is written by hand, and uses the names that its programs do not.
+    """
+    found = [(path, program) for path in sorted(RELEASED.glob("*.md"))
+             for program in programs(read_frozen(path))]
+    found += [(path, Program("names", {"main.cc": path.read_text("utf-8")}))
+              for path in sorted(RELEASED.glob("*.cc"))]
+    return [Program(f"v{path.stem.replace('.', '_')}_{program.name}", program.files)
+            for path, program in found]
 
 
 if __name__ == "__main__":

@@ -5,6 +5,8 @@ SOTTO_BIN names a directory with the layout of bazel-bin/cmd.
 
 import os
 import pathlib
+import re
+import subprocess
 
 # Symbolic links are not resolved, because they lead out of Bazel's runfiles tree.
 ROOT = pathlib.Path(os.path.abspath(__file__)).parents[2]
@@ -14,3 +16,10 @@ BIN = pathlib.Path(os.path.abspath(os.environ.get("SOTTO_BIN") or ROOT / "bazel-
 def program(name: str) -> str:
     """The path of sotto, sottod or sotto-web."""
     return f"{BIN}/{name.removeprefix('sotto-')}/{name}"
+
+
+def clang() -> str:
+    """The clang++ that tools/setup installs on this system."""
+    packages = subprocess.check_output([ROOT / "tools/setup", "--list"], text=True)
+    version: str = re.findall(r"^clang-(\d+)$", packages, re.M)[0]
+    return f"clang++-{version}"
