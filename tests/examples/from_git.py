@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Builds docs/examples with sotto from a git URL, as docs/library-build.md says, and runs the
 watcher and the example daemon's test. The URL is a local repository with the tree as it is now.
+It also builds the programs of the released manuals; with CMake, those that need no server.
 A step of tools/check --all.
 
   tests/examples/from_git.py [--keep] [WAY...]    each way takes several minutes
@@ -19,6 +20,7 @@ import sys
 import tempfile
 import time
 
+import frozen_builds
 import offline_modules
 import tutorial
 from embedding import (EXAMPLES, NO_DOWNLOADS, ROOT, Bazel, Cluster, copy_example_daemon,
@@ -31,12 +33,14 @@ BUILD = f"""
 [cc_binary(name = name, srcs = [name + ".cc"], deps = ["@sotto"]) for name in {list(PROGRAMS)}]
 """
 
-# The project's own flags are strict on purpose: they must not break sotto's sources.
+# The project's own flags are strict on purpose, and its headers have paths that sotto also uses.
+# Neither may break sotto's sources.
 CMAKE_START = """\
 cmake_minimum_required(VERSION 3.24)
 project(embedder CXX)
 set(CMAKE_CXX_STANDARD 17)
 add_compile_options(-Wall -Werror -fno-rtti)
+include_directories(.)
 add_executable(app watcher.cc)
 """
 CMAKE_END = """\
@@ -54,7 +58,7 @@ def build_examples(bazel: Bazel) -> str:
     """Returns the watcher."""
     bazel.set(from_the_page("", "--host_cxxopt"))
     with open(f"{bazel.folder}/BUILD.bazel", "a", encoding="utf-8") as file:
-        file.write(BUILD)
+        file.write(BUILD + frozen_builds.bazel_targets(frozen_builds.write_programs(bazel.folder)))
     built = os.path.dirname(bazel.build("all"))
     expect_tests_pass(f"{built}/catalog_test")
     shutil.copy(f"{built}/watcher", f"{bazel.folder}/built")
@@ -76,8 +80,10 @@ def build_with_bzlmod(folder: str, url: str, commit: str) -> str:
 
 def build_with_cmake(folder: str, url: str, commit: str) -> str:
     """Returns a script that runs the watcher in Debian 13, on this machine's loopback."""
+    frozen = frozen_builds.write_programs(folder, has_server=False)
     write(f"{folder}/CMakeLists.txt",
-          CMAKE_START + from_the_page("cmake", "FetchContent", url=url, commit=commit) + CMAKE_END)
+          CMAKE_START + from_the_page("cmake", "FetchContent", url=url, commit=commit) + CMAKE_END
+          + frozen_builds.cmake_targets(frozen))
     work = os.path.dirname(folder)
     debian = [f"{ROOT}/tests/package/debian_root.py", "--keep", "embedder", "--mount",
               f"{work}:{work}", "trixie"]

@@ -5,7 +5,8 @@ It unpacks the Debian packages and builds the manual's examples with pkg-config.
 variants: g++ and clang++, with and without RTTI. The program that shares its io_context with sotto
 is built in all four, and each other program in one.
 From a prefix of tools/install: CMake and Bazel build the watcher. Each joins a daemon of that
-installation.
+installation. pkg-config also builds the programs of the released manuals, and CMake builds those
+that need the server.
 
   tests/examples/out_of_tree.py [--keep] [--config C]
 
@@ -27,16 +28,21 @@ import tempfile
 import time
 from typing import Callable, NamedTuple
 
+import frozen_builds
 from embedding import (EXAMPLES, ROOT, Bazel, Cluster, Failure, Member, expect_tests_pass,
                        from_the_page, join_and_leave, run, write)
+from manual_code import Program
+from source_tree import clang
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
-CMAKE = """\
+CMAKE_START = """\
 cmake_minimum_required(VERSION 3.16)
 project(embedder CXX)
 find_package(sotto 0.1 CONFIG REQUIRED)
 find_package(GTest REQUIRED)
+"""
+CMAKE = CMAKE_START + """\
 add_executable(watcher watcher.cc)
 target_link_libraries(watcher sotto::sotto)
 add_executable(catalog_test catalog_test.cc catalog.cc)
@@ -88,8 +94,7 @@ class Variant(NamedTuple):
 
 
 GOLD = "-fuse-ld=gold"  # several times faster than the default linker, which one variant tests
-# The version that tools/setup installs on this system.
-CLANG = "clang++-" + re.findall(r"^clang-(\d+)$", run(f"{ROOT}/tools/setup", "--list"), re.M)[0]
+CLANG = clang()
 VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti", GOLD)),
             Variant("clang", CLANG, (GOLD,)),
             Variant("clang-plain", CLANG, ("-fno-rtti", GOLD)))
@@ -140,10 +145,21 @@ class Programs:
             "-o", f"{program}.{variant.name}", *libraries, *self.flags(package, "libs"),
             cwd=self.folder)
 
+    def build_frozen(self, program: Program) -> None:
+        packages = ",".join("sotto" if name == "sotto" else f"sotto-{name}"
+                            for name in program.libraries)
+        libraries = ["-lgtest_main", "-lgtest"] if program.is_unit_test else []
+        run(CLANG, "-std=c++20", GOLD, "-I.", *self.flags(packages, "cflags"), *program.sources,
+            "-o", program.name, *libraries, *self.flags(packages, "libs"),
+            cwd=f"{self.folder}/released")
+
     def build_all(self) -> None:
         self.make_protobuf()
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-            for done in [pool.submit(self.build, variant, program) for program, variant in BUILDS]:
+            builds = [pool.submit(self.build, variant, program) for program, variant in BUILDS]
+            builds += [pool.submit(self.build_frozen, program)
+                       for program in frozen_builds.write_programs(f"{self.folder}/released")]
+            for done in builds:
                 done.result()
 
     def path(self, program: str, preferred: Variant) -> str:
@@ -184,13 +200,18 @@ def run_variant(programs: Programs, cluster: Cluster, variant: Variant) -> None:
 
 
 def check_server(programs: Programs) -> None:
-    """Builds the README's daemon by pkg-config, and lets the installed CLI operate it."""
-    program, node = f"{programs.folder}/server", f"{programs.folder}/node"
+    """Builds the README's daemon by pkg-config, and runs it."""
+    program = f"{programs.folder}/server"
     with open(f"{ROOT}/README.md", encoding="utf-8") as readme:
         write(f"{program}.cc", re.findall(r"```cpp\n(#include.*?)```", readme.read(), re.S)[0])
     run("g++", "-std=c++20", GOLD, *programs.flags("sotto-server", "cflags"),
         f"{program}.cc", "-o", program, *programs.flags("sotto-server", "libs"))
-    sotto = f"{programs.prefix}/bin/sotto"
+    run_server(programs.prefix, program)
+
+
+def run_server(prefix: str, program: str) -> None:
+    """Lets the installed CLI operate a README's daemon."""
+    sotto, node = f"{prefix}/bin/sotto", f"{program}.node"
     run(sotto, "init", "embedded", "--dir", node, "--bind", "127.99.0.1:7950", "--no-start")
     config = f"{node}/sottod.toml"
     with subprocess.Popen([program, config]) as server:
@@ -227,14 +248,27 @@ def unpack_packages(work: str, config: str) -> str:
     return f"{work}/unpacked/usr"
 
 
+def run_cmake(prefix: str, folder: str, *options: str) -> None:
+    run("cmake", "-S", folder, "-B", f"{folder}/build", f"-DCMAKE_PREFIX_PATH={prefix}", *options)
+    run("cmake", "--build", f"{folder}/build", "--parallel", "2")
+
+
 def build_with_cmake(prefix: str, folder: str, *options: str) -> str:
     for name in ("watcher.cc", *CATALOG):
         shutil.copy(os.path.join(EXAMPLES, name), folder)
     write(f"{folder}/CMakeLists.txt", CMAKE)
-    run("cmake", "-S", folder, "-B", f"{folder}/build", f"-DCMAKE_PREFIX_PATH={prefix}", *options)
-    run("cmake", "--build", f"{folder}/build", "--parallel", "2")
+    run_cmake(prefix, folder, *options)
     expect_tests_pass(f"{folder}/build/catalog_test")
     return f"{folder}/build/watcher"
+
+
+def check_frozen_servers(prefix: str, folder: str) -> None:
+    """from_git.py builds the other frozen programs with CMake."""
+    programs = [program for program in frozen_builds.write_programs(folder)
+                if "server" in program.libraries]
+    write(f"{folder}/CMakeLists.txt", CMAKE_START + frozen_builds.cmake_targets(programs))
+    run_cmake(prefix, folder)
+    run_server(prefix, f"{folder}/build/{frozen_builds.README_DAEMON}")
 
 
 def build_with_bazel(prefix: str, folder: str) -> str:
@@ -274,7 +308,7 @@ def check_packages(work: str, config: str) -> None:
     clock.tell("packages: built and unpacked")
     programs = Programs(prefix, f"{work}/programs")
     programs.build_all()
-    clock.tell(f"{len(BUILDS)} programs: built")
+    clock.tell(f"{len(BUILDS)} programs and the frozen ones: built")
     expect_tests_pass(programs.path("catalog_test", VARIANTS[0]))
     cluster = Cluster(prefix, f"{work}/packages-cluster")
     try:
@@ -307,6 +341,8 @@ def check_prefix(work: str, config: str) -> None:
             clock.tell(f"{name}: built, joined, left")
     finally:
         cluster.terminate()
+    check_frozen_servers(prefix, f"{work}/frozen")
+    clock.tell("the frozen servers: built with CMake, started, left")
     print(run(os.path.join(ROOT, "tools/install"), "--prefix", prefix, "--uninstall"), end="")
     if os.listdir(prefix):
         raise Failure(f"uninstalling left {os.listdir(prefix)}")
