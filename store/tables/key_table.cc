@@ -164,6 +164,23 @@ absl::Status CheckSpread(const ClusterRows& rows, const KeyTable::ActivateParams
                                 " is not installed yet on ", absl::StrJoin(lacking, ", ")));
 }
 
+struct ReplaceMode {
+  UnknownKeyRule unknown_key;
+  std::string_view history_text;  // stored in the database
+};
+
+ReplaceMode ModeFor(KeyTable::ReplaceReason reason) {
+  switch (reason) {
+    case KeyTable::ReplaceReason::kImport:
+      return {UnknownKeyRule::kReplace, "the other members' key, imported from a file"};
+    case KeyTable::ReplaceReason::kCaReset:
+      return {UnknownKeyRule::kReplace, "a new key"};
+    case KeyTable::ReplaceReason::kRepair:
+      break;
+  }
+  return {UnknownKeyRule::kKeep, "a new key"};
+}
+
 }  // namespace
 
 KeyTable::KeyTable(std::shared_ptr<Database> database, std::string cluster, Clock clock)
@@ -533,8 +550,9 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room, si
   });
 }
 
-absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
+absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy, ReplaceReason reason,
                                                      const ReplaceParams& params) {
+  const ReplaceMode mode = ModeFor(reason);
   Prepared out;
   const auto change = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
@@ -564,12 +582,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     WipeText(&row.value);
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
     if (params.before_row) SOTTO_RETURN_IF_ERROR(params.before_row(*key));
-    const SystemsKeyWrite write{cluster_,
-                                row.value,
-                                params.actor,
-                                Now(),
-                                params.known ? UnknownKeyRule::kKeep : UnknownKeyRule::kReplace,
-                                params.known.value_or(std::set<KeyId>())};
+    const SystemsKeyWrite write{cluster_, row.value,        params.actor,
+                                Now(),    mode.unknown_key, params.known};
     SOTTO_RETURN_IF_ERROR(UnlessKeyStays(WriteSystemsKey(transaction, rows, policy, write)));
     out = {generation, key->id(), is_active};
     if (is_active) return NotifyKeys(transaction, cluster_);
@@ -593,9 +607,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     row.actor = params.actor;
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
     SOTTO_RETURN_IF_ERROR(RecordProvenance(transaction, cluster_, row, params.provenance));
-    return Note(transaction, params.actor, "replace", row,
-                params.before_row || params.known ? "a new key"
-                                                  : "the other members' key, imported from a file");
+    return Note(transaction, params.actor, "replace", row, mode.history_text);
   };
   SOTTO_RETURN_IF_ERROR(Locked(change));
   return out;

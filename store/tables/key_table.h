@@ -150,6 +150,12 @@ class KeyTable {
   absl::StatusOr<bool> LeaveForeignRow(const KeyRows& seen, const KeyPolicy& policy,
                                        std::string_view actor);
 
+  // Decides the history's text, and what happens to an unknown key in the Systems row.
+  enum class ReplaceReason : uint8_t {
+    kImport,   // an operator brings the other members' key; an unknown key is overwritten
+    kCaReset,  // an operator replaces a compromised CA; an unknown key is overwritten
+    kRepair,   // a node repairs the table; an unknown key stays for TakeExternal
+  };
   struct ReplaceParams {
     ClusterKeyRef key;
     int64_t retire_after_ms = 0;  // of the key that was ACTIVE
@@ -157,16 +163,15 @@ class KeyTable {
     std::optional<KeyId> replaces = std::nullopt;  // ROW_CHANGED unless this key is still ACTIVE
     uint64_t above = 0;                            // the new generation is higher than this
     bool has_own_row = false;                      // as in Restore
-    // As in PrepareParams. Set for a key that was just drawn.
+    // As in PrepareParams.
     std::function<absl::Status(const ClusterKey&)> before_row = nullptr;
-    // Set by a repair, as in Restore. Without it, an unknown key in Systems is replaced too.
-    std::optional<std::set<KeyId>> known = std::nullopt;
+    std::set<KeyId> known = {};  // as in Restore
     KeyProvenance provenance = {};
   };
   // Makes `key` the ACTIVE one at once, whatever it was here before, and writes it into the Systems
-  // row: for a host whose key is not that of the others. Nobody is waited for. `resumed`: it was
-  // ACTIVE already.
-  absl::StatusOr<Prepared> Replace(const KeyPolicy& policy, const ReplaceParams& params);
+  // row. It waits for no member. `resumed`: it was ACTIVE already.
+  absl::StatusOr<Prepared> Replace(const KeyPolicy& policy, ReplaceReason reason,
+                                   const ReplaceParams& params);
 
   // Writes the member's own row.
   absl::Status Acknowledge(const KeyMember& member);

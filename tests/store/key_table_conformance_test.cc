@@ -249,7 +249,8 @@ TEST_F(KeyTableConformance, ChangesNothingForAValueThatIsNoKey) {
 TEST_F(KeyTableConformance, ReplacesItsKeyByAnyOther) {
   SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
   const auto replace = [&](const char* text) {
-    return Table().Replace(policy_, {*ParseClusterKey(text, kCluster, policy_), kDayMs, "uid 0"});
+    return Table().Replace(policy_, KeyTable::ReplaceReason::kImport,
+                           {*ParseClusterKey(text, kCluster, policy_), kDayMs, "uid 0"});
   };
   const auto first = replace(kKeyB);
   SOTTO_ASSERT_OK(first);
@@ -408,8 +409,7 @@ TEST_F(KeyTableConformance, ARepairKeepsANewKeyButNotAFormerOne) {
   SOTTO_ASSERT_OK(restore(2, {}));
   EXPECT_EQ(Value(), kKeyB);
   KeyTable::ReplaceParams params{*DrawClusterKey(kCluster, 1), 1, "repair"};
-  params.known.emplace();
-  SOTTO_ASSERT_OK(Table().Replace(policy_, params));
+  SOTTO_ASSERT_OK(Table().Replace(policy_, KeyTable::ReplaceReason::kRepair, params));
   EXPECT_EQ(Value(), kKeyB);
   policy_.keks = Keks(3);  // the node now refuses the key, and must be able to report it
   SOTTO_ASSERT_OK(restore(4, {}));
@@ -418,10 +418,42 @@ TEST_F(KeyTableConformance, ARepairKeepsANewKeyButNotAFormerOne) {
   EXPECT_TRUE(IsWrappedKey(Value()));
 }
 
+TEST_F(KeyTableConformance, OnlyTheReasonDecidesHowAKeyIsReplaced) {
+  using Reason = KeyTable::ReplaceReason;
+  const struct {
+    Reason reason;
+    const char* history_text;
+    bool keeps_unknown_key;
+  } cases[] = {{Reason::kImport, "the other members' key, imported from a file", false},
+               {Reason::kCaReset, "a new key", false},
+               {Reason::kRepair, "a new key", true}};
+  SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
+  for (const auto& one : cases) {
+    for (const bool has_optional_fields : {false, true}) {
+      SCOPED_TRACE(testing::Message()
+                   << static_cast<int>(one.reason) << " " << has_optional_fields);
+      SetValue(kKeyB);
+      KeyTable::ReplaceParams params{*DrawClusterKey(kCluster, 1), 1, "test"};
+      if (has_optional_fields) {
+        params.before_row = [](const ClusterKey&) { return absl::OkStatus(); };
+        params.known = {params.key->id()};
+      }
+      const auto replaced = Table().Replace(policy_, one.reason, params);
+      SOTTO_ASSERT_OK(replaced);
+      EXPECT_EQ(Value() == kKeyB, one.keeps_unknown_key);
+      EXPECT_EQ(
+          Run("SELECT Detail FROM ClusterKeyHistory WHERE Action = 'replace' AND Generation = " +
+              std::to_string(replaced->generation)),
+          one.history_text);
+    }
+  }
+}
+
 TEST_F(KeyTableConformance, TheHistoryNamesAKeyThatAnOperatorReplacedBeforeItsImport) {
   SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
   SetValue(kKeyB);
-  SOTTO_ASSERT_OK(Table().Replace(policy_, {*DrawClusterKey(kCluster, 1), 1, "uid 0"}));
+  SOTTO_ASSERT_OK(Table().Replace(policy_, KeyTable::ReplaceReason::kImport,
+                                  {*DrawClusterKey(kCluster, 1), 1, "uid 0"}));
   ExpectMirrored();
   EXPECT_EQ(Run("SELECT KeyId FROM ClusterKeyHistory WHERE Action = 'remove'"),
             ToString((*ParseClusterKey(kKeyB, kCluster, policy_))->id()));

@@ -633,7 +633,8 @@ absl::Status KeyReconciler::ResetKey() {
   KeyTable attached = parts_.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
   KeyTable::ReplaceParams params{key, 0, kActorCaReset};
   params.provenance = {KeyProvenance::kCaReset, options_.node};
-  SOTTO_RETURN_IF_ERROR(parts_.store.ReplaceAtOnce(attached, std::move(params)));
+  SOTTO_RETURN_IF_ERROR(
+      parts_.store.ReplaceAtOnce(attached, KeyTable::ReplaceReason::kCaReset, std::move(params)));
   UpdateIdentity();
   RecordIdentity(/*is_forced=*/true).IgnoreError();  // a step adds the new CA too
   return DestroyOlderKeys(*table);

@@ -70,7 +70,8 @@ class OtherCluster {
     KeyTable::ReplaceParams params{key_, 0, "operator"};
     params.above = world.rng.Below(8);
     KeyTable table(AccessDatabase(file_, &storage_, false), kCluster, start_.unix_ms);
-    world.Require(table.Replace(world.policy, params).status(), "changing the other key");
+    world.Require(table.Replace(world.policy, KeyTable::ReplaceReason::kImport, params).status(),
+                  "changing the other key");
     world.Require(StartOn(file_), "restarting the other cluster");
   }
 

@@ -168,7 +168,8 @@ absl::StatusOr<StoredKey> ReplaceKey(Context& context, const KeysFilesFlags& fla
     SOTTO_ASSIGN_OR_RETURN(memory, OpenMemory(context));
   }
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared replaced,
-                         store.table->Replace(target.policy, {key, kOldKeyStaysMs, LocalActor()}));
+                         store.table->Replace(target.policy, KeyTable::ReplaceReason::kImport,
+                                              {key, kOldKeyStaysMs, LocalActor()}));
   if (memory != nullptr) SOTTO_RETURN_IF_ERROR(memory->AcceptRollbackTo(replaced.generation));
   const std::optional<KekId> kek = target.policy.keks == nullptr
                                        ? std::nullopt

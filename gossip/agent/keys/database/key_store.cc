@@ -59,10 +59,11 @@ void KeyStore::ForgetUnstored(KeyId id, KeyTable& table) const {
   if (rows.ok() && rows->Find(id) == nullptr) parts_.keyring.ForgetSecretOf(id);
 }
 
-absl::Status KeyStore::ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceParams params) {
+absl::Status KeyStore::ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceReason reason,
+                                     KeyTable::ReplaceParams params) {
   params.has_own_row = parts_.ledger.has_own_row();
   params.before_row = [this](const ClusterKey& key) { return NoteMade(key); };
-  const absl::Status status = table.Replace(parts_.keyring.policy(), params).status();
+  const absl::Status status = table.Replace(parts_.keyring.policy(), reason, params).status();
   if (!status.ok()) ForgetUnstored(params.key->id(), table);
   return status;
 }

@@ -49,7 +49,8 @@ class KeyStore {
   // The write of that key failed. Retries must not push the real keys out of the lineage.
   void ForgetUnstored(KeyId id, KeyTable& table) const;
   // KeyTable::Replace, for a key that was just drawn.
-  absl::Status ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceParams params);
+  absl::Status ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceReason reason,
+                             KeyTable::ReplaceParams params);
 
  private:
   const Parts parts_;

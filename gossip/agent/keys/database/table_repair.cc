@@ -353,10 +353,12 @@ absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, 
     // The key keeps its label, because it is not newer than an order that arrives now.
     params.key = manual;
     params.has_own_row = parts_.ledger.has_own_row();
-    return table.Replace(parts_.keyring.policy(), params).status();
+    return table.Replace(parts_.keyring.policy(), KeyTable::ReplaceReason::kRepair, params)
+        .status();
   }
-  return WriteOrCreate(table, parts_.settings.may_create_tables,
-                       [&] { return parts_.store.ReplaceAtOnce(table, params); });
+  return WriteOrCreate(table, parts_.settings.may_create_tables, [&] {
+    return parts_.store.ReplaceAtOnce(table, KeyTable::ReplaceReason::kRepair, params);
+  });
 }
 
 }  // namespace sotto

@@ -113,7 +113,8 @@ TEST_F(ClusterIdentityTest, ACommonFirstKeyDoesNotUniteTwoClusters) {
 
 TEST_F(ClusterIdentityTest, LaterKeysSeparateClustersWithOneCaAndOneFirstKey) {
   KeyTable live(live_.keys.database, "k", [this] { return ++now_ms_; });
-  SOTTO_ASSERT_OK(live.Replace({}, {DrawClusterKey("k", 1).value(), 0, "test"}));
+  SOTTO_ASSERT_OK(live.Replace({}, KeyTable::ReplaceReason::kImport,
+                               {DrawClusterKey("k", 1).value(), 0, "test"}));
   SOTTO_ASSERT_OK(ImportClusterKey(*OpenSystemsTable(Url("twin"), {.create = true}).value(),
                                    live_.keys.keyring->ring().Keys().front(), {}, false));
   Host twin{"t", live_.ca};
@@ -172,13 +173,15 @@ TEST_F(ClusterIdentityTest, AMoveMayRenumberTheNewestKeyButNotReturnToAnOlderOne
   ASSERT_EQ(Start(mover, "m/sotto"), "");
   create("old", mover.keys.keyring->ring().Keys().front());
   create("new", next);
-  SOTTO_ASSERT_OK(Table("m/sotto").Replace({}, {next, 0, "test"}));
+  SOTTO_ASSERT_OK(
+      Table("m/sotto").Replace({}, KeyTable::ReplaceReason::kImport, {next, 0, "test"}));
   ASSERT_EQ(Start(mover, "m/sotto"), "");
   EXPECT_EQ(Start(mover, "old"), "KEY_ROLLBACK");
   EXPECT_EQ(Start(mover, "new"), "");
   EXPECT_EQ(mover.key(), next->id());
   // After the move, the former file excuses no rollback.
-  SOTTO_ASSERT_OK(Table("new").Replace({}, {DrawClusterKey("k", 1).value(), 0, "test"}));
+  SOTTO_ASSERT_OK(Table("new").Replace({}, KeyTable::ReplaceReason::kImport,
+                                       {DrawClusterKey("k", 1).value(), 0, "test"}));
   ASSERT_EQ(Start(mover, "new"), "");
   create("restored", next);
   EXPECT_EQ(Start(mover, "restored"), "KEY_ROLLBACK");
@@ -220,7 +223,8 @@ TEST_F(ClusterIdentityTest, SurvivesCaReplacements) {
 }
 
 TEST_F(ClusterIdentityTest, AHostRejoinsAfterAnEarlierReleaseResetTheCa) {
-  SOTTO_ASSERT_OK(Table("live").Replace({}, {DrawClusterKey("k", 1).value(), 0, "ca rotate"}));
+  SOTTO_ASSERT_OK(Table("live").Replace({}, KeyTable::ReplaceReason::kImport,
+                                        {DrawClusterKey("k", 1).value(), 0, "ca rotate"}));
   Host rejoined{"b", NewCa()}, stranger{"t", staging_.ca};
   EXPECT_EQ(Start(rejoined, "live"), "");
   EXPECT_EQ(Start(stranger, "live"), kForeign);
@@ -250,7 +254,7 @@ TEST_F(ClusterIdentityTest, AWrappedKeyLeavesTheRowOfAnotherClusterAlone) {
   SOTTO_ASSERT_OK(second.Adopt({}, "an earlier release"));
   const ClusterKeyRef key = DrawClusterKey("second", 1).value();
   const KeyPolicy policy{.keks = KekRing::Create(HandOverSecret(*key).value(), {}).value()};
-  SOTTO_ASSERT_OK(second.Replace(policy, {key, 0, "test"}));
+  SOTTO_ASSERT_OK(second.Replace(policy, KeyTable::ReplaceReason::kImport, {key, 0, "test"}));
   EXPECT_EQ(second.Read()->row, "ClusterEncryptionKey:second");
   EXPECT_EQ(Table("live").Read()->value, shared);
 }
