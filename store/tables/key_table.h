@@ -51,6 +51,10 @@
 
 namespace sotto {
 
+namespace key_steps {
+class LockedKeyTable;
+}  // namespace key_steps
+
 class KeyTable {
  public:
   using Clock = std::function<int64_t()>;
@@ -205,27 +209,13 @@ class KeyTable {
   absl::Status CopyProvenance(KeyId id, const KeyProvenance& provenance);
 
  private:
-  using Change = std::function<absl::Status(SqlTransaction&, ClusterRows&)>;
-  // Runs `change` under the row lock.
+  using Change = std::function<absl::Status(key_steps::LockedKeyTable&)>;
+  // Runs `change` under the row lock, between two calls of the hook. A retry runs it again.
   absl::Status Locked(const Change& change);
+  template <typename T>
+  absl::StatusOr<T> LockedForValue(
+      const std::function<absl::StatusOr<T>(key_steps::LockedKeyTable&)>& change);
   absl::Status LockAndRunHook(SqlTransaction& transaction);
-  absl::StatusOr<bool> LeaveIfForeign(SqlTransaction& transaction, KeyRows& rows,
-                                      const KeyPolicy& policy, std::string_view actor);
-  // Wipes old keys until there are fewer than `keys_max`. Keys that no member uses go first.
-  absl::Status MakeRoom(SqlTransaction& transaction, ClusterRows& rows, std::string_view actor,
-                        size_t keys_max);
-  // Writes `drawn` as the next generation.
-  absl::StatusOr<Prepared> AddPrepared(SqlTransaction& transaction, ClusterRows& rows,
-                                       const KeyPolicy& policy, const PrepareParams& params,
-                                       const ClusterKeyRef& drawn);
-  absl::Status MendValues(SqlTransaction& transaction, const std::vector<KeyRow*>& damaged,
-                          std::span<const HeldKey> held, const KeyPolicy& policy,
-                          std::string_view actor);
-  absl::Status PutBack(SqlTransaction& transaction, KeyRows& rows, std::span<const HeldKey> held,
-                       const KeyPolicy& policy, int64_t retire_after_ms, std::string_view actor);
-  // Writes the history, and tells those who listen (PostgreSQL): after every change, and only then.
-  absl::Status Note(SqlTransaction& transaction, std::string_view actor, std::string_view action,
-                    const KeyRow& key, std::string_view detail);
 
   const std::shared_ptr<Database> database_;
   const std::string cluster_;
