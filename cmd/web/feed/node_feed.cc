@@ -82,14 +82,25 @@ NodeFeed::NodeFeed(const std::vector<std::string>& sockets, std::function<void()
 }
 
 NodeFeed::~NodeFeed() {
-  stop_.set_value();
+  {
+    const std::lock_guard lock(mutex_);
+    stops_ = true;
+  }
+  wake_.notify_all();
   for (Node& node : nodes_) {
     for (std::thread& thread : node.threads) thread.join();
   }
 }
 
-bool NodeFeed::Sleep(std::chrono::milliseconds span) const {
-  return stopped_.wait_for(span) == std::future_status::timeout;
+bool NodeFeed::Sleep(std::chrono::milliseconds span) {
+  std::unique_lock lock(mutex_);
+  wake_.wait_for(lock, span, [this] { return stops_; });
+  return !stops_;
+}
+
+bool NodeFeed::IsRunning() const {
+  const std::lock_guard lock(mutex_);
+  return !stops_;
 }
 
 // ---- polling ------------------------------------------------------------------------------------
@@ -106,7 +117,7 @@ void NodeFeed::Poll(Node* node, Lane lane) {
     const auto now = steady_clock::now();
     LastRequest& last = requests[source.part];
     int interval_s = now < watched_until_ ? source.watched_s : source.unwatched_s;
-    if (!IsRunning() || interval_s == 0 || node->unsupported.contains(source.part)) return false;
+    if (stops_ || interval_s == 0 || node->unsupported.contains(source.part)) return false;
     // The other requests wait until the daemon answers.
     if (source.part != "status" && (node->status.node.empty() || !node->errors["status"].ok())) {
       last.at.reset();

@@ -9,11 +9,11 @@
 
 #include <boost/json/value.hpp>
 #include <chrono>
+#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <future>
 #include <map>
 #include <mutex>
 #include <set>
@@ -95,15 +95,15 @@ class NodeFeed {
   void StoreEvent(Node* node, const api::Event& event, std::string json, Cursor* cursor);
   void AnnounceEvents(Node* node);
   // Returns false when the feed stops.
-  bool Sleep(std::chrono::milliseconds span) const;
-  bool IsRunning() const { return Sleep({}); }
+  bool Sleep(std::chrono::milliseconds span);
+  bool IsRunning() const;
 
   const std::function<void()> on_update_;
   EventHistory events_;
   ChartHistory charts_;
-  std::promise<void> stop_;
-  const std::shared_future<void> stopped_ = stop_.get_future();
   mutable std::mutex mutex_;  // for the members below, and the contents of each Node
+  std::condition_variable wake_;
+  bool stops_ = false;
   mutable std::chrono::steady_clock::time_point watched_until_;
   uint64_t version_ = 0;
   std::deque<Node> nodes_;  // the list itself never changes
