@@ -95,7 +95,15 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
 // Refuses a node that was evicted or replaced.
 Refusal CheckEviction(const TrustStore& trust, const std::string& name, int64_t admitted_ms);
 
-std::vector<std::string> AlternativeNamesIn(const X509* x509);  // "dns:NAME" and "uri:URI"
+struct AlternativeName {
+  enum Type : uint8_t { kDns, kUri };
+  Type type = kDns;
+  std::string value;
+
+  bool IsSottoUri() const { return type == kUri && value.starts_with("sotto:"); }
+};
+// The subject alternative names. Other types of names are left out.
+std::vector<AlternativeName> AlternativeNamesIn(const X509* x509);
 // The one sotto URI of a certificate: CERT_NO_IDENTITY.
 absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509);
 

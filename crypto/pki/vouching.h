@@ -30,7 +30,7 @@ inline bool IsOfVouchedMember(const Certificate& certificate) {
 CertificateRef CompanyCertificateOf(const Certificate& certificate);
 // The subject alternative names, as "dns:NAME" and "uri:URI".
 std::vector<std::string> AlternativeNamesOf(const Certificate& certificate);
-bool HasSottoUri(const std::vector<std::string>& names);
+bool HasSottoUri(const Certificate& certificate);
 
 // The identity that a node gets from its configured certificate. A sotto URI overrides the member
 // pattern. A shared identity gets the name `claimed`. CERT_NO_IDENTITY.

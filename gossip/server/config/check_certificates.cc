@@ -97,8 +97,8 @@ class CertificateChecker {
   }
   std::string IdentityFix(const Certificate& certificate) const {
     // A sotto URI would override the pattern.
+    if (HasSottoUri(certificate)) return Reissue();
     const std::vector<std::string> names = AlternativeNamesOf(certificate);
-    if (HasSottoUri(names)) return Reissue();
     const std::string& node = config_.node.name;
     const MemberPattern pattern = SuggestPattern(names, node);
     const std::string label = absl::AsciiStrToLower(node.substr(0, node.find('.')));
