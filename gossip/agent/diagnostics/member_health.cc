@@ -389,11 +389,13 @@ bool HasLostAddress(const AgentStatus& status) {
 }
 
 bool HasMetOthers(const NodeView& view) {
-  return !std::ranges::all_of(view.members, &MemberInfo::is_self);
+  return std::ranges::any_of(view.members,
+                             [](const MemberInfo& member) { return !member.is_self; });
 }
 
 bool HasContacts(const NodeView& view) {
-  return !std::ranges::all_of(view.contacts, &ContactInfo::is_self);
+  return std::ranges::any_of(view.contacts,
+                             [](const ContactInfo& contact) { return !contact.is_self; });
 }
 
 std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<HealthNote> notes) {

@@ -80,7 +80,8 @@ bool BusStreams::MayBlock() {
 }
 
 bool BusStreams::ExpectsMembers() {
-  return has_expected_members_ || !std::ranges::all_of(joiner_.contacts(), &ContactInfo::is_self);
+  const auto is_other = [](const ContactInfo& contact) { return !contact.is_self; };
+  return has_expected_members_ || std::ranges::any_of(joiner_.contacts(), is_other);
 }
 
 void BusStreams::Gossip(const QueryRequest& query) {
