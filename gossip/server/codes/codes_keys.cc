@@ -182,8 +182,9 @@ constexpr CodeInfo kKeysPages[] = {
      "For a pod's emptyDir, set `medium: Memory`. Otherwise, run `chmod go-w DIR` and `chown "
      "sotto: DIR`."},
     {"FRAME_COUNTER_EXHAUSTED", "An encrypted connection reached its message counter limit.",
-     "One TCP connection carried 2^23 chunks, which does not happen in normal operation.",
-     "The next connection starts a new counter. Report a bug if this happens again."},
+     "One key may encrypt 2^23 chunks of a TCP connection. A busy topic reaches that within hours.",
+     "No action is needed. The next connection has a new key, and a topic resends its messages. "
+     "If the error says that the process has run out of sequence numbers, restart it."},
     {"FRAME_SIZE", "A message is too large for an encrypted packet.",
      "This is a bug in sotto: the sender should have limited the message's size.",
      "Report the bug and include the surrounding log lines."},

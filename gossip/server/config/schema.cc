@@ -204,9 +204,10 @@ constexpr KeySpec kSchema[] = {
     Knob<&P::suspicion_confirmations>("gossip.suspicion_confirmations", 0, 16,
                                       "number of confirmations from other members that reduces "
                                       "the suspicion timeout to its minimum"),
-    Knob<&P::health_score_max>("gossip.health_score_max", 0, 64,
-                               "maximum local health score; a degraded node multiplies its probe "
-                               "interval and timeout by its score + 1"),
+    Knob<&P::health_score_max>(
+        "gossip.health_score_max", 0, 64,
+        "maximum local health score; a degraded node waits score + 1 times "
+        "as long for a probe's reply, but starts its probes at the same rate"),
     Knob<&P::gossip_interval>("gossip.gossip_interval", 5 * kMs, kHour / 60,
                               "time between gossip rounds"),
     Knob<&P::gossip_fanout>("gossip.gossip_fanout", 1, 64,
