@@ -21,6 +21,7 @@
 #include "gossip/node/loop_thread.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_core.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/node/node_parts.h"
 #include "gossip/node/node_watch.h"
 #include "gossip/wire/verified_store.h"
@@ -61,7 +62,7 @@ class Node::Impl {
     core_.reset();  // before the loops that its sockets belong to
   }
 
-  absl::Status Start(NodeOptions options) {
+  absl::Status Start(InternalNodeOptions options) {
     SOTTO_RETURN_IF_ERROR(options.Validate());
     embedder_io_ = options.io;
     callbacks_io_ = options.post_callback ? nullptr : options.callbacks_io;
@@ -210,8 +211,8 @@ class Node::Impl {
   TrustStoreRef trust_in_child_;
   asio::io_context* embedder_io_ = nullptr;
   asio::io_context* callbacks_io_ = nullptr;
-  decltype(NodeOptions::merge_tags) merge_tags_;
-  decltype(NodeOptions::merge_services) merge_services_;
+  decltype(InternalNodeOptions::merge_tags) merge_tags_;
+  decltype(InternalNodeOptions::merge_services) merge_services_;
   std::stop_source waits_;
   std::optional<LoopThread> protocol_loop_;
   std::optional<LoopThread> callbacks_loop_;
@@ -231,9 +232,13 @@ Node::~Node() {
 }
 
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options) {
+  return NodeInternals::Start({std::move(options)});
+}
+
+absl::StatusOr<std::unique_ptr<Node>> NodeInternals::Start(InternalNodeOptions options) {
   SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
   auto node = std::unique_ptr<Node>(new Node());
-  node->impl_ = std::make_shared<Impl>();
+  node->impl_ = std::make_shared<Node::Impl>();
   std::shared_ptr<KeyCourier> courier = options.courier;
   SOTTO_RETURN_IF_ERROR(CatchSystemLimits([&] {
     absl::Status status = node->impl_->Start(std::move(options));
@@ -298,24 +303,11 @@ std::unique_ptr<Node::Subscription> Node::WatchState(StateWatcher watcher) {
   return subscription;
 }
 
-void Node::SetStale(StaleSet stale) {
-  impl_->Run([&](NodeParts& parts) { parts.state.SetStale(std::move(stale)); });
-}
-
-void Node::SetRosterMinority(bool is_minority) {
-  impl_->Run([&](NodeParts& parts) { parts.views.SetRosterMinority(is_minority); });
-}
-
 absl::StatusOr<uint64_t> Node::UpdateState(const StateUpdate& update) {
   SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
   const bool changes_services = !update.offer.empty() || !update.withdraw.empty();
   if (changes_services && impl_->merge_services()) return impl_->merge_services()(*this, update);
-  return ApplyState(update);
-}
-
-absl::StatusOr<uint64_t> Node::ApplyState(const StateUpdate& update) {
-  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
-  return impl_->state_writer().Update(update);
+  return NodeInternals(*this).ApplyState(update);
 }
 
 absl::Status Node::Offer(Service service) {
@@ -340,10 +332,6 @@ KnockAnswer Node::Knock(std::string_view address) {
   return impl_->Run([&](NodeParts& parts) { return parts.joiner.AddHint(address); });
 }
 
-void Node::CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) {
-  impl_->Run([&](NodeParts& parts) { parts.dialer.CheckRevocation(member, addresses); });
-}
-
 absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
   const Instant deadline = SteadyNow() + timeout;
@@ -365,14 +353,6 @@ absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   const absl::Status drained = impl_->AwaitSendCallbacks(deadline);
   return impl_->Run(
       [&](NodeParts&) { return LeaveStatus(flushed->ok() ? drained : *flushed, announced); });
-}
-
-void Node::SetEvicted(bool is_evicted) {
-  impl_->Run([&](NodeParts& parts) { parts.bus.driver().SetEvicted(is_evicted); });
-}
-
-void Node::ExpectMembersFor(std::chrono::milliseconds time) {
-  impl_->Run([&](NodeParts& parts) { parts.bus.driver().ExpectMembersFor(time); });
 }
 
 absl::Status Node::SendEvent(std::string_view name, std::string_view payload, bool coalesce) {
@@ -406,10 +386,6 @@ absl::Status Node::Forget(std::string_view name) {
   });
 }
 
-absl::Status Node::ApplyForget(std::string_view name) {
-  return impl_->Run([&](NodeParts& parts) { return parts.commands.Forget(name); });
-}
-
 std::vector<SuspicionCase> Node::CasesOf(std::string_view member) const {
   return impl_->Run([&](NodeParts& parts) { return parts.context.protocol().CasesOf(member); });
 }
@@ -439,22 +415,10 @@ std::map<std::string, CertificateRef> Node::MemberCertificates() const {
   return impl_->Run([](NodeParts& parts) { return parts.trust.MemberCertificates(); });
 }
 
-absl::Status Node::SetFindings(std::vector<std::string> findings) {
-  return impl_->Run([&](NodeParts& parts) {
-    parts.context.protocol().SetFindings(SteadyNow(), std::move(findings));
-    parts.context.RunActions();
-    return absl::OkStatus();
-  });
-}
-
 absl::Status Node::SetTags(std::vector<Tag> tags) {
   SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
   if (impl_->merge_tags()) return impl_->merge_tags()(*this, std::move(tags));
-  return ApplyTags(std::move(tags));
-}
-
-absl::Status Node::ApplyTags(std::vector<Tag> tags) {
-  return impl_->Run([&](NodeParts& parts) { return parts.commands.SetTags(std::move(tags)); });
+  return NodeInternals(*this).ApplyTags(std::move(tags));
 }
 
 absl::Status Node::ReloadTls(const TlsMaterial& tls) {
@@ -519,13 +483,6 @@ absl::Status Node::SendAsync(std::string_view member, std::string payload,
 
 Topics& Node::topics() { return impl_->topics(); }
 
-MessageReceivers& Node::message_receivers() { return *impl_->inbox().receivers(); }
-
-void Node::SendLeaseDatagram(std::string_view member, std::string payload) {
-  impl_->Run(
-      [&](NodeParts& parts) { parts.messaging.SendLeaseDatagram(member, std::move(payload)); });
-}
-
 absl::Status Node::SendDatagram(std::string_view member, std::string_view payload) {
   return impl_->Run(
       [&](NodeParts& parts) { return parts.messaging.SendDatagram(member, payload); });
@@ -555,11 +512,65 @@ bool Node::IsResponsive(std::chrono::milliseconds timeout) {
   return future.wait_for(Bounded(timeout)) == std::future_status::ready;
 }
 
-size_t Node::CountQueryHandlers() const {
+void NodeInternals::SetRosterMinority(bool is_minority) {
+  impl_->Run([&](NodeParts& parts) { parts.views.SetRosterMinority(is_minority); });
+}
+
+void NodeInternals::SetEvicted(bool is_evicted) {
+  impl_->Run([&](NodeParts& parts) { parts.bus.driver().SetEvicted(is_evicted); });
+}
+
+void NodeInternals::CheckRevocation(const std::string& member,
+                                    const std::vector<Endpoint>& addresses) {
+  impl_->Run([&](NodeParts& parts) { parts.dialer.CheckRevocation(member, addresses); });
+}
+
+absl::Status NodeInternals::ApplyForget(std::string_view name) {
+  return impl_->Run([&](NodeParts& parts) { return parts.commands.Forget(name); });
+}
+
+absl::Status NodeInternals::SetFindings(std::vector<std::string> findings) {
+  return impl_->Run([&](NodeParts& parts) {
+    parts.context.protocol().SetFindings(SteadyNow(), std::move(findings));
+    parts.context.RunActions();
+    return absl::OkStatus();
+  });
+}
+
+absl::Status NodeInternals::ApplyTags(std::vector<Tag> tags) {
+  return impl_->Run([&](NodeParts& parts) { return parts.commands.SetTags(std::move(tags)); });
+}
+
+absl::StatusOr<uint64_t> NodeInternals::ApplyState(const StateUpdate& update) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
+  return impl_->state_writer().Update(update);
+}
+
+absl::Status NodeInternals::SetVipCandidates(const StateEntries& candidates) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
+  return impl_->state_writer().SetVipCandidates(candidates);
+}
+
+void NodeInternals::SetStale(StaleSet stale) {
+  impl_->Run([&](NodeParts& parts) { parts.state.SetStale(std::move(stale)); });
+}
+
+void NodeInternals::SendLeaseDatagram(std::string_view member, std::string payload) {
+  impl_->Run(
+      [&](NodeParts& parts) { parts.messaging.SendLeaseDatagram(member, std::move(payload)); });
+}
+
+MessageReceivers& NodeInternals::message_receivers() { return *impl_->inbox().receivers(); }
+
+void NodeInternals::ExpectMembersFor(std::chrono::milliseconds time) {
+  impl_->Run([&](NodeParts& parts) { parts.bus.driver().ExpectMembersFor(time); });
+}
+
+size_t NodeInternals::CountQueryHandlers() const {
   return impl_->Run([](NodeParts& parts) { return parts.views.CountQueryHandlers(); });
 }
 
-void Node::CancelWaits() {
+void NodeInternals::CancelWaits() {
   if (!impl_->fork().InChild()) impl_->CancelWaits();
 }
 

@@ -79,6 +79,8 @@ class Daemon final : private ProcessHooks {
   DaemonExit Run();
 
  private:
+  ServerCore& core() { return ServerInternals::CoreOf(*server_); }
+
   // ProcessHooks
   absl::Status BeforeAgentStart() override;
   void AfterAgentStart(Agent& agent) override;
@@ -135,7 +137,7 @@ absl::Status Daemon::Start(const ConfigSources& sources, bool secrets_locked,
                   .member_allow = std::getenv(MemberRuleOption::kVariable)};
   if (!secrets_locked) host.start_notes.push_back(findings::kNoSecureHeap.Note());
   if (restart_->has_inherited_tags()) host.configured_tags = restart_->configured_tags();
-  auto server = Server::Start(
+  auto server = ServerInternals::Start(
       {.accept_rollback = accept_rollback, .on_left = [this] { io_.stop(); }}, std::move(host));
   start_guard_.reset();
   SOTTO_ASSIGN_OR_RETURN(server_, std::move(server));
@@ -174,16 +176,16 @@ DaemonExit Daemon::Run() {
 
   const DaemonExit exit = restart_->is_prepared() ? kExitTryAgain : kExitOk;
   if (!restart_->is_prepared()) NotifyStopping();
-  const auto database_time = server_->agent().admin().DatabaseRoundTrip() * kEndDatabaseTrips;
+  const auto database_time = core().admin().DatabaseRoundTrip() * kEndDatabaseTrips;
   guard_->Arm(kEndLimit + std::min(database_time, kEndDatabaseTimeMax), exit);
   // From here on a second SIGTERM ends the process by itself, and the others mean nothing.
   error_code ignored;
   signals_.clear(ignored);
   for (const int signal : {SIGHUP, kRestartSignal}) std::signal(signal, SIG_IGN);
-  const bool all_done = server_->core().StopApi(ServerCore::kAnswerGrace);
+  const bool all_done = core().StopApi(ServerCore::kAnswerGrace);
   if (leaver_.joinable()) leaver_.join();
   if (reloader_.joinable()) reloader_.join();
-  server_->core().Finish(/*for_restart=*/restarting_);
+  core().Finish(/*for_restart=*/restarting_);
   // A command that still waits for its timeout holds a pool thread; the process does not wait for
   // it.
   if (!all_done && restart_->is_prepared()) restart_->Exec();
@@ -234,7 +236,7 @@ void Daemon::EndForRestart() {
     server_->PrepareRestart(kRestartFlushTimeout).IgnoreError();  // logged
     io_.stop();
   };
-  if (server_->core().CanRestartAtOnce()) return end();
+  if (core().CanRestartAtOnce()) return end();
   RunOnThreadOrNow(&leaver_, end);
 }
 
@@ -263,7 +265,7 @@ void Daemon::EndDuringStart() {
 
 void Daemon::EndAtOnce() {
   log_->Write({LogLevel::kWarn, "ended_at_once", {{"node", loaded_.config.node.name}}});
-  server_->core().StopApi(std::chrono::milliseconds(0));
+  core().StopApi(std::chrono::milliseconds(0));
   log_->Finish();
   std::_Exit(kExitFailed);
 }
@@ -285,7 +287,7 @@ void Daemon::FollowAddress() {
   const Standing standing = server_->agent().node().View()->standing;
   if (leaving_ || standing.leaving || standing.left) return;
   if (!restart_->IsDue([this](const LogRecord& record) { log_->Write(record); })) return;
-  restart_->Prepare(server_->core().backend().Tags());
+  restart_->Prepare(core().backend().Tags());
   EndForRestart();
 }
 

@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "crypto/concat_secret.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/private_key_der_internal.h"

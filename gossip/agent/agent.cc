@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "crypto/openssl_check.h"
+#include "gossip/agent/agent_internals.h"
 #include "gossip/agent/agent_parts.h"
 #include "gossip/agent/awaited_commands.h"
 #include "gossip/agent/certs/tls_files.h"
@@ -47,12 +48,14 @@ absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options) {
   SOTTO_RETURN_IF_ERROR(CompleteOptions(&options));
   SOTTO_RETURN_IF_ERROR(PrepareIdentity(options));
   const AgentConfig config = options;
-  absl::StatusOr<std::unique_ptr<Agent>> agent = Start(std::move(options), AgentHost());
+  absl::StatusOr<std::unique_ptr<Agent>> agent =
+      AgentInternals::Start(std::move(options), AgentHost());
   if (agent.ok() || !uses_tokens) return agent;
   return WithRepairAdvice(config, agent.status());
 }
 
-absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const AgentHost& host) {
+absl::StatusOr<std::unique_ptr<Agent>> AgentInternals::Start(AgentOptions options,
+                                                             const AgentHost& host) {
   std::unique_ptr<Agent> agent(new Agent());
   EventFeed::Consumers consumers;
   const auto self = std::ref(*agent);
@@ -68,6 +71,8 @@ absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const 
       [&] { return parts.Start(host, options.configure_node, std::move(consumers)); }));
   return agent;
 }
+
+AgentAdmin& AgentInternals::AdminOf(Agent& agent) { return agent.parts_->admin; }
 
 Node& Agent::node() { return *parts_->node; }
 
@@ -119,11 +124,9 @@ std::vector<HealthFinding> Agent::Findings() const {
   return parts_->admin.Findings();
 }
 
-AgentAdmin& Agent::admin() { return parts_->admin; }
-
 absl::StatusOr<std::string> Agent::Invite(const InviteParams& params) {
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
-  return admin().Invite(params);
+  return parts_->admin.Invite(params);
 }
 
 absl::StatusOr<std::string> Agent::Invite(const InviteParams& params, CostGuard& guard) {
@@ -144,7 +147,7 @@ absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
 absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
                                           std::chrono::milliseconds timeout, CostGuard& guard) {
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
-  SOTTO_RETURN_IF_ERROR(admin().CheckUnlimited("evict hosts"));
+  SOTTO_RETURN_IF_ERROR(parts_->admin.CheckUnlimited("evict hosts"));
   const std::shared_ptr<const NodeView> view = node().View();
   if (std::ranges::count(view->members, name, &MemberInfo::name) == 0 &&
       !parts_->roster().Get().Knows(name)) {
@@ -152,22 +155,22 @@ absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
                       "there is no member named " + name + "; nothing was changed");
   }
   SOTTO_RETURN_IF_ERROR(ApplyGuard(*parts_, {.evict = name}, guard));
-  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, EvictAndWait(admin(), name, timeout));
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, EvictAndWait(parts_->admin, name, timeout));
   outcome.warnings = guard.warnings;
   return outcome;
 }
 
 absl::StatusOr<KeyId> Agent::RotateKey(std::chrono::milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
-  SOTTO_RETURN_IF_ERROR(admin().CheckUnlimited("change the cluster key"));
-  return RotateAndWait(admin().keys(), timeout);
+  SOTTO_RETURN_IF_ERROR(parts_->admin.CheckUnlimited("change the cluster key"));
+  return RotateAndWait(parts_->admin.keys(), timeout);
 }
 
 absl::Status Agent::Leave(std::chrono::milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
   parts_->hosts->BeginLeave();
   parts_->has_left = true;
-  return node().Leave(admin().AnnounceStop(timeout));
+  return node().Leave(parts_->admin.AnnounceStop(timeout));
 }
 
 absl::Status Agent::Leave(std::chrono::milliseconds timeout, CostGuard& guard) {

@@ -38,6 +38,7 @@
 #include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/node/leave_status.h"
+#include "gossip/node/node_internals.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
 #include "sotto/event.h"
@@ -501,7 +502,7 @@ void AgentAdmin::PrepareRestart() { parts_.hosts->BeginLeave(); }
 void AgentAdmin::CancelCommands() {
   parts_.join_server->Stop();
   parts_.node_env.Stop();
-  parts_.node->CancelWaits();
+  NodeInternals(*parts_.node).CancelWaits();
   parts_.step_threads.Stop();
   parts_.key_thread.Stop();
 }

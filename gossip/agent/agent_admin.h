@@ -24,17 +24,6 @@ namespace sotto {
 
 struct AgentParts;
 
-// What only a server asks of an agent.
-struct AgentHost {
-  // Runs the agent's timers, which saves a thread. It must not run before Start returns, and must
-  // have stopped before the agent is destroyed. Null: the agent starts a thread.
-  boost::asio::io_context* io = nullptr;
-  bool accept_rollback = false;        // trust a database that is older than this node, once
-  const char* member_allow = nullptr;  // for MemberRuleOption; null outside `sotto run`
-  // Only the server uses `on_user_event`, so the program's first Watch needs the earlier events.
-  bool keeps_events_for_watch = false;
-};
-
 class AgentAdmin final : public ClusterAdmin {
  public:
   explicit AgentAdmin(AgentParts* parts) : parts_(*parts) {}

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "gossip/bus/message_receivers.h"
+#include "gossip/node/node_internals.h"
 
 namespace sotto {
 namespace {
@@ -55,7 +56,7 @@ class AgentCluster final : public Cluster {
     return node_.SendAsync(member, std::move(payload), timeout, std::move(done));
   }
   std::unique_ptr<Subscription> WatchMessages(MessageCallback callback) override {
-    return node_.message_receivers().Add(std::move(callback));
+    return NodeInternals(node_).message_receivers().Add(std::move(callback));
   }
 
   Topics& topics() override { return node_.topics(); }

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/node/spread_record.h"
 #include "sotto/log.h"
 #include "sotto/node.h"
@@ -128,7 +129,9 @@ class NodeEnv : public AgentEnv {
     return node_->MemberCertificates();
   }
   std::map<std::string, int64_t> EphemeralDelays() const override;
-  absl::Status Forget(std::string_view name) override { return node_->ApplyForget(name); }
+  absl::Status Forget(std::string_view name) override {
+    return NodeInternals(*node_).ApplyForget(name);
+  }
   std::vector<Refusal> Refusals() const override { return node_->Refusals(); }
   TlsMaterial Tls() const override { return node_->Tls(); }
   absl::Status ReloadTls(const TlsMaterial& tls) override { return node_->ReloadTls(tls); }
@@ -137,7 +140,7 @@ class NodeEnv : public AgentEnv {
   FrameCounts CountFrames() const override;
   void SyncSoon(std::string_view member) override { node_->SeekKeys(member); }
   void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) override {
-    node_->CheckRevocation(member, addresses);
+    NodeInternals(*node_).CheckRevocation(member, addresses);
   }
   absl::Status SendEvent(std::string_view name, std::string_view payload) override {
     return SendWithinBudget([&] { return node_->SendEvent(name, payload, /*coalesce=*/false); },

@@ -34,6 +34,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
+#include "gossip/node/node_internals.h"
 #include "sotto/coded_error.h"
 #include "store/files/first_start.h"
 #include "store/files/pending_writes.h"
@@ -198,9 +199,9 @@ absl::Status MakeLeases(AgentParts& parts) {
 
 // The node binds its sockets, but does nothing until its loop is released.
 absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOptions&)>& configure,
-                        FirstStart& first_start, AgentParts& parts) {
+                        const AgentHost& host, FirstStart& first_start, AgentParts& parts) {
   const AgentConfig& config = parts.config;
-  NodeOptions options;
+  InternalNodeOptions options;
   options.bind = config.gossip.bind;
   options.advertise = config.gossip.advertise;
   const bool has_hints = !contacts.hints.empty();
@@ -215,6 +216,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.state = parts.document->Load(parts.log);
   options.persist_state = std::bind_front(&DocumentFile::Save, parts.document.get());
   if (configure) configure(options);
+  if (host.finish_node_options) host.finish_node_options(options);
   // Written here, the file costs no second inventory. KnownHosts repeats a failed write.
   if (FirstStart::IsRunning()) parts.peers->Save().IgnoreError();
   SOTTO_RETURN_IF_ERROR(first_start.Finish(parts.boot_number));
@@ -239,17 +241,19 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.has_database_locks = UsesDatabaseLocks(config);
   options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
-  auto node = Node::Start(std::move(options));
+  auto node = NodeInternals::Start(std::move(options));
   if (!node.ok()) return InTlsSettings(node.status());
   parts.node = *std::move(node);
   if (has_hints && !PolicyOf(config).peers_return) {
     // DiscoveryKeeper corrects this when it first reads the rows.
-    parts.node->ExpectMembersFor(std::chrono::milliseconds(config.discovery.interval.millis()) *
-                                 UnmetReplicas::kRunningIntervals);
+    NodeInternals(*parts.node)
+        .ExpectMembersFor(std::chrono::milliseconds(config.discovery.interval.millis()) *
+                          UnmetReplicas::kRunningIntervals);
   }
   parts.leases->SetNode(parts.node.get());
   parts.cluster = MakeAgentCluster(config.node.name, *parts.node, parts.leases->driver());
-  parts.eviction_guard->SetListener(std::bind_front(&Node::SetEvicted, parts.node.get()));
+  parts.eviction_guard->SetListener(
+      std::bind_front(&NodeInternals::SetEvicted, NodeInternals(*parts.node)));
   return absl::OkStatus();
 }
 
@@ -347,7 +351,7 @@ void MakeDiagnostics(AgentParts& parts) {
   parts.runner.Add(parts.disk.get());
   parts.findings = std::make_unique<FindingReporter>(
       own.name, parts.log, [&parts](const std::vector<std::string>& shared) {
-        return parts.env->IsResponsive() && parts.node->SetFindings(shared).ok();
+        return parts.env->IsResponsive() && NodeInternals(*parts.node).SetFindings(shared).ok();
       });
 }
 
@@ -460,7 +464,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
   FirstStart first_start(config.node.state_dir);
   SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, Open(host.accept_rollback));
   join_server = std::make_shared<JoinServer>(admissions.get(), log);
-  SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, first_start, *this));
+  SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, host, first_start, *this));
   if (host.io == nullptr) timer_loop = std::make_unique<PausedLoop>("sotto-agent");
   boost::asio::io_context& timers = host.io != nullptr ? *host.io : timer_loop->io();
   SOTTO_RETURN_IF_ERROR(Connect());
@@ -500,7 +504,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
   // A minority that lasts from the previous process is no news, so it starts no handler.
   hosts->WatchMinority(config.gossip.protocol.show_dead,
-                       std::bind_front(&Node::SetRosterMinority, node.get()));
+                       std::bind_front(&NodeInternals::SetRosterMinority, NodeInternals(*node)));
   events->Subscribe();
   queries->Register(CaRotator::kViewTopic,
                     [this](const std::string&, const std::string&) { return ViewDigest(*node); });

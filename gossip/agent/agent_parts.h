@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "gossip/agent/agent_admin.h"
 #include "gossip/agent/agent_env.h"
+#include "gossip/agent/agent_internals.h"
 #include "gossip/agent/agent_queries.h"
 #include "gossip/agent/callback_thread.h"
 #include "gossip/agent/certs/ca_keeper.h"

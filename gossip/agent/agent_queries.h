@@ -30,7 +30,7 @@ class AgentQueries {
   void Clear();
   // For NodeOptions::on_agent_query.
   std::string Answer(const ReceivedQuery& query);
-  // For NodeOptions::agent_query_uses_disk.
+  // For InternalNodeOptions::agent_query_uses_disk.
   bool UsesDisk(const ReceivedQuery& query);
 
  private:

@@ -4,6 +4,7 @@
 
 #include "gossip/agent/diagnostics/member_health.h"
 #include "gossip/agent/findings/network.h"
+#include "gossip/node/roster_minority.h"
 #include "sotto/error_codes.h"
 
 namespace sotto {
@@ -14,7 +15,7 @@ namespace {
 const Refusal* FindKeyRefusal(const AgentStatus& status, const std::set<KeyId>& former_keys) {
   constexpr int64_t kEvidenceMs = 600'000;
   const NodeView& view = *status.view;
-  if (HasMetOthers(view) && !view.standing.isolated && !view.IsProtocolMinority()) return nullptr;
+  if (HasMetOthers(view) && !view.standing.isolated && !IsProtocolMinority(view)) return nullptr;
   // Keys are compared only after TLS has authenticated the peer, so a stranger cannot cause this.
   const auto found = std::ranges::find_if(status.refusals, [&](const Refusal& refusal) {
     // A peer that uses one of this node's former keys is the one that is locked out.

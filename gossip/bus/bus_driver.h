@@ -122,7 +122,7 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   void UnlimitSends();
   void OnLeft();
   void SetEvicted(bool is_evicted);
-  void ExpectMembersFor(std::chrono::milliseconds time);  // see Node
+  void ExpectMembersFor(std::chrono::milliseconds time);  // see NodeInternals
   std::optional<bus::Machine::Accepted> Accept(const std::string& name, const BootId& boot_id,
                                                uint64_t session, const MemberGroup& group);
   void OnOpened(bus::StreamId stream, uint64_t session);

@@ -68,7 +68,7 @@ struct AppMessaging::PendingPing {
 };
 
 AppMessaging::AppMessaging(NodeContext& context, Dialer& dialer, BusStreams& bus,
-                           const NodeOptions& options)
+                           const InternalNodeOptions& options)
     : context_(context),
       dialer_(dialer),
       bus_(bus),

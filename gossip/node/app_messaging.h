@@ -15,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/protocol/action.h"
 #include "sotto/node.h"
 
@@ -28,7 +29,8 @@ class AppMessaging {
  public:
   using PingCallback = std::function<void(absl::StatusOr<PingResult>)>;
 
-  AppMessaging(NodeContext& context, Dialer& dialer, BusStreams& bus, const NodeOptions& options);
+  AppMessaging(NodeContext& context, Dialer& dialer, BusStreams& bus,
+               const InternalNodeOptions& options);
   ~AppMessaging();
 
   // An error means that the message was not queued. `done` is then not called.
@@ -60,7 +62,7 @@ class AppMessaging {
   Dialer& dialer_;
   BusStreams& bus_;
   const std::shared_ptr<DatagramReceiver> datagrams_;
-  const decltype(NodeOptions::on_lease_datagram) on_lease_datagram_;
+  const decltype(InternalNodeOptions::on_lease_datagram) on_lease_datagram_;
   std::vector<std::shared_ptr<PendingPing>> pings_;
   // Shared with the queued callbacks.
   const std::shared_ptr<std::atomic<int>> owed_callbacks_ = std::make_shared<std::atomic<int>>(0);

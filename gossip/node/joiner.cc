@@ -22,7 +22,7 @@ struct Joiner::PendingJoin {
   int answered = 0;
 };
 
-Joiner::Joiner(NodeContext& context, ViewPublisher& views, const NodeOptions& options)
+Joiner::Joiner(NodeContext& context, ViewPublisher& views, const InternalNodeOptions& options)
     : context_(context),
       views_(views),
       on_join_history_(options.on_join_history),

@@ -19,6 +19,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/node/one_off_joins.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/protocol_values.h"
@@ -43,7 +44,7 @@ class Joiner {
   using JoinCallback = std::function<void(absl::StatusOr<int>)>;
 
   // `options.join` has the contacts that the protocol was created with.
-  Joiner(NodeContext& context, ViewPublisher& views, const NodeOptions& options);
+  Joiner(NodeContext& context, ViewPublisher& views, const InternalNodeOptions& options);
 
   // Calls `done` once, with the number of contacts that answered.
   void Join(const std::vector<std::string>& addresses, std::chrono::milliseconds timeout,
@@ -52,7 +53,7 @@ class Joiner {
   KnockAnswer AddHint(std::string_view address);
   void OnSyncFinished(ContactId id, SyncResult result);
   // A member sent the `events` that this node lacks, possibly none. `is_first_round`: this node
-  // dialed it before announcing itself. See NodeOptions::on_join_history.
+  // dialed it before announcing itself. See InternalNodeOptions::on_join_history.
   void OnEventsCompared(const std::vector<StatementRef>& events, bool is_first_round);
   // Ends the pending Join() calls with `status`.
   void Stop(const absl::Status& status);

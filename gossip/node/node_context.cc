@@ -8,7 +8,8 @@
 
 namespace sotto {
 
-NodeContext::NodeContext(const NodeOptions& options, const boost::asio::any_io_executor& executor,
+NodeContext::NodeContext(const InternalNodeOptions& options,
+                         const boost::asio::any_io_executor& executor,
                          std::shared_ptr<std::recursive_mutex> lock,
                          std::shared_ptr<CallbackRunner> runner, TrustStoreRef trust,
                          SelfIdentity self)

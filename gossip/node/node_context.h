@@ -22,6 +22,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/node/node_callbacks.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/node/node_reporter.h"
 #include "gossip/node/reached_addresses.h"
 #include "gossip/protocol/protocol.h"
@@ -42,7 +43,7 @@ namespace sotto {
 class NodeContext {
  public:
   // `options.seed` must be final: 0 is not replaced by a random seed here.
-  NodeContext(const NodeOptions& options, const boost::asio::any_io_executor& executor,
+  NodeContext(const InternalNodeOptions& options, const boost::asio::any_io_executor& executor,
               std::shared_ptr<std::recursive_mutex> lock, std::shared_ptr<CallbackRunner> runner,
               TrustStoreRef trust, SelfIdentity self);
   ~NodeContext();

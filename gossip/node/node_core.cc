@@ -74,7 +74,7 @@ NodeCore::NodeCore(std::shared_ptr<NodeParts> parts)
       timer_(context_.executor()),
       housekeeping_timer_(context_.executor()) {}
 
-absl::StatusOr<std::shared_ptr<NodeCore>> NodeCore::Create(NodeOptions options,
+absl::StatusOr<std::shared_ptr<NodeCore>> NodeCore::Create(InternalNodeOptions options,
                                                            boost::asio::io_context& io,
                                                            std::shared_ptr<CallbackRunner> runner) {
   SOTTO_ASSIGN_OR_RETURN(std::shared_ptr<NodeParts> parts,

@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "gossip/node/clock_watch.h"
 #include "gossip/node/node_callbacks.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/node/node_parts.h"
 #include "sotto/node.h"
 #include "sotto/time.h"
@@ -24,7 +25,7 @@ namespace sotto {
 class NodeCore : public std::enable_shared_from_this<NodeCore> {
  public:
   // Checks the options and binds the sockets. Nothing is sent before Begin().
-  static absl::StatusOr<std::shared_ptr<NodeCore>> Create(NodeOptions options,
+  static absl::StatusOr<std::shared_ptr<NodeCore>> Create(InternalNodeOptions options,
                                                           boost::asio::io_context& io,
                                                           std::shared_ptr<CallbackRunner> runner);
 

@@ -59,7 +59,8 @@ struct NodeParts::Resources {
 };
 
 absl::StatusOr<std::shared_ptr<NodeParts>> NodeParts::Create(
-    NodeOptions options, boost::asio::io_context& io, std::shared_ptr<CallbackRunner> runner) {
+    InternalNodeOptions options, boost::asio::io_context& io,
+    std::shared_ptr<CallbackRunner> runner) {
   SOTTO_RETURN_IF_ERROR(options.Validate());
   Resources resources;
   resources.executor = TurnExecutor<>(io, resources.lock);
@@ -102,7 +103,7 @@ absl::StatusOr<std::shared_ptr<NodeParts>> NodeParts::Create(
   return parts;
 }
 
-NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
+NodeParts::NodeParts(const InternalNodeOptions& options, Resources& resources)
     : context(options, resources.executor, resources.lock, resources.runner, resources.tls.trust,
               resources.self),
       transport(std::move(resources.transport)),

@@ -23,6 +23,7 @@
 #include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_cipher.h"
 #include "gossip/node/node_context.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/node/query_responder.h"
 #include "gossip/node/rtt_estimator.h"
 #include "gossip/node/state/state_publisher.h"
@@ -43,7 +44,7 @@ namespace sotto {
 class NodeParts {
  public:
   // Checks the options and binds the sockets. It sends nothing.
-  static absl::StatusOr<std::shared_ptr<NodeParts>> Create(NodeOptions options,
+  static absl::StatusOr<std::shared_ptr<NodeParts>> Create(InternalNodeOptions options,
                                                            boost::asio::io_context& io,
                                                            std::shared_ptr<CallbackRunner> runner);
 
@@ -79,7 +80,7 @@ class NodeParts {
  private:
   struct Resources;
 
-  NodeParts(const NodeOptions& options, Resources& resources);
+  NodeParts(const InternalNodeOptions& options, Resources& resources);
   // Fills in the fields of a view that do not come from the protocol.
   void DescribeNode(NodeView* view) const;
 };

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "gossip/node/node_internals.h"
 #include "gossip/protocol/action.h"
 #include "sotto/node.h"
 #include "sotto/said.h"
@@ -27,7 +28,7 @@ class QueryResponder {
   using AgentHandler = std::function<std::string(const ReceivedQuery&)>;
 
   QueryResponder(NodeContext& context, AppEvents& events, KeyExchange& keys, TrustManager& trust,
-                 ViewPublisher& views, const NodeOptions& options)
+                 ViewPublisher& views, const InternalNodeOptions& options)
       : context_(context),
         events_(events),
         keys_(keys),

@@ -12,6 +12,11 @@
 
 namespace sotto {
 
+// The failure detector's own verdict, which sotto's decisions use.
+inline bool IsProtocolMinority(const NodeView& view) {
+  return view.standing.minority && !view.is_minority_from_roster;
+}
+
 class RosterMinority {
  public:
   bool is_set() const { return is_set_; }
@@ -21,7 +26,7 @@ class RosterMinority {
     if (view.standing.left) return std::nullopt;  // leaving does not end a minority
     is_set_ = is_minority;
     if (view.standing.isolated) return std::nullopt;
-    if (view.IsProtocolMinority() || view.standing.minority == is_minority) return std::nullopt;
+    if (IsProtocolMinority(view) || view.standing.minority == is_minority) return std::nullopt;
     return EventAboutSelf(is_minority ? EventKind::kMinority : EventKind::kReconnected, view,
                           is_minority ? "most hosts from before this node's restart are dead"
                                       : "at least half of the known hosts are alive");

@@ -35,7 +35,7 @@ class ViewPublisher {
   void Publish();
   void MarkOutdated() { is_outdated_ = true; }
   void PublishIfOutdated();
-  // See Node::SetRosterMinority.
+  // See NodeInternals::SetRosterMinority.
   void SetRosterMinority(bool is_minority);
 
   std::shared_ptr<WatchQueue> Watch(WatchCallback callback, WatchOptions options);

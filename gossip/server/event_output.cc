@@ -19,7 +19,7 @@ EventOutput::EventOutput(const Config& config, DaemonLog* log)
                 HandlerIdentity{config.node.cluster, config.node.name, config.admin.socket},
                 config.node.tags, [log](const LogRecord& record) { log->Write(record); }) {}
 
-void EventOutput::LoadHandlers(const Config& config, NodeOptions& node) {
+void EventOutput::LoadHandlers(const Config& config, InternalNodeOptions& node) {
   const std::string& state_dir = config.node.state_dir;
   const auto stored = NodeState::Read(state_dir, config.node.cluster, config.node.name);
   // Without the file, a host that has started before comes from 0.9.0, or has lost it.

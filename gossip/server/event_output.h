@@ -4,6 +4,7 @@
 #ifndef SOTTO_GOSSIP_SERVER_EVENT_OUTPUT_H_
 #define SOTTO_GOSSIP_SERVER_EVENT_OUTPUT_H_
 
+#include "gossip/node/node_internals.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/event_ring.h"
 #include "gossip/server/handlers/api_responders.h"
@@ -19,7 +20,7 @@ class EventOutput {
 
   // Reads the handlers' state, and connects them to the node. Call it with the state directory
   // locked. User events then wait until handlers().HoldUserEvents(false).
-  void LoadHandlers(const Config& config, NodeOptions& node);
+  void LoadHandlers(const Config& config, InternalNodeOptions& node);
 
   void OnEvent(Agent& agent, const Event& event, const NodeView& view);
   // Adds changes of a lock's holder to the history, and ignores other records.

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/server/stored_tags.h"
 #include "sotto/error_codes.h"
 
@@ -60,7 +61,7 @@ absl::Status MergedTags::SetByProgram(Node& node, const std::vector<Tag>& tags) 
 absl::Status MergedTags::Publish(Node& node, std::vector<Tag> of_operator,
                                  std::vector<Tag> of_program) {
   const std::vector<Tag> all = WithTagChanges(of_program, of_operator, {});
-  SOTTO_RETURN_IF_ERROR(node.ApplyTags(all));
+  SOTTO_RETURN_IF_ERROR(NodeInternals(node).ApplyTags(all));
   on_change_(all);
   const std::lock_guard lock(mutex_);
   of_operator_ = std::move(of_operator);

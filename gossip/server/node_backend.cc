@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "gossip/agent/agent_internals.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/findings/services.h"
 #include "gossip/agent/findings/setup_advice.h"
@@ -50,20 +51,20 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ApiResponders* r
                          const ServerHost& host, ProcessHooks* process, ServerSockets* sockets,
                          std::vector<HealthNote> start_notes, std::function<void()> on_left,
                          StoredTags* stored_tags, MergedTags* tags)
-    : admin_(agent->admin()),
+    : admin_(AgentInternals::AdminOf(*agent)),
       node_(agent->node()),
       handlers_(handlers),
       state_{&node_,
              services,
              admin_.config().node.name,
              StateAccessOf(*agent),
-             [agent] { return agent->admin().EvictedHosts(); },
-             [agent] { return agent->admin().ReplacedHosts(); },
+             [&admin = admin_] { return admin.EvictedHosts(); },
+             [&admin = admin_] { return admin.ReplacedHosts(); },
              std::make_shared<ProcessReports>(admin_.config().node.state_dir,
                                               ProcessReports::Clock::now()),
              &vips_,
              &guard_,
-             [agent] { return agent->admin().ForgottenHosts(); },
+             [&admin = admin_] { return admin.ForgottenHosts(); },
              responders},
       syncs_(syncs),
       log_(host.log.get()),

@@ -23,7 +23,7 @@ absl::StatusOr<std::unique_ptr<Server>> StartEmbedded(ServerOptions options) {
   SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
   SOTTO_ASSIGN_OR_RETURN(ServerHost host, LoadEmbeddedHost(options));
   const Config config = host.loaded.config;
-  auto server = Server::Start(std::move(options), std::move(host));
+  auto server = ServerInternals::Start(std::move(options), std::move(host));
   if (!server.ok())
     return WithRealValues(server.status(), RealValuesOf(config, /*is_embedded=*/true));
   AwaitFirstContacts(config, (*server)->agent().node());
@@ -57,7 +57,8 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options) {
   return server;
 }
 
-absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options, ServerHost host) {
+absl::StatusOr<std::unique_ptr<Server>> ServerInternals::Start(ServerOptions options,
+                                                               ServerHost host) {
   std::unique_ptr<ServerCore> core;
   SOTTO_RETURN_IF_ERROR(CatchSystemLimits([&] {
     core = std::make_unique<ServerCore>(std::move(options), std::move(host));
@@ -67,9 +68,9 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options, Ser
   return std::unique_ptr<Server>(new Server(std::move(core)));
 }
 
-Agent& Server::agent() { return core_->agent(); }
+ServerCore& ServerInternals::CoreOf(Server& server) { return *server.core_; }
 
-ServerCore& Server::core() { return *core_; }
+Agent& Server::agent() { return core_->agent(); }
 
 std::string Server::Metrics() const { return core_->fork().InChild() ? "" : core_->Metrics(); }
 

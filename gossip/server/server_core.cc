@@ -14,6 +14,7 @@
 #include "gossip/base/thread_name.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/node/leave_status.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/server/admin/health.h"
 #include "gossip/server/admin/metrics.h"
 #include "gossip/server/program/version.h"
@@ -42,7 +43,7 @@ ServerCore::~ServerCore() {
     io_.stop();
     loop_thread_.join();
     api_->RefuseCommands();
-    agent_->admin().CancelCommands();
+    admin().CancelCommands();
     StopApi(kAnswerGrace);
     api_.reset();  // joins the command threads
     const Standing standing = agent_->node().View()->standing;
@@ -57,7 +58,7 @@ absl::Status ServerCore::Start() {
   if (status.ok() || service_events_ == nullptr) return status;
   // These parts use the agent from their own threads.
   process_.OnStartFailed();
-  agent_->admin().CancelCommands();
+  admin().CancelCommands();
   api_.reset();
   services_->Stop(/*for_restart=*/true);
   return status;
@@ -98,9 +99,14 @@ absl::Status ServerCore::StartAgent() {
   // A second server with these settings fails here, before it contacts the cluster.
   SOTTO_RETURN_IF_ERROR(sockets_.Open());
   SOTTO_RETURN_IF_ERROR(process_.BeforeAgentStart());
-  const AgentHost host{&io_, options_.accept_rollback, host_.member_allow,
-                       is_embedded && !options_.on_user_event};
-  auto agent = Agent::Start(OptionsOfAgent(), host);
+  AgentOptions options = OptionsOfAgent();
+  const AgentHost host{
+      .io = &io_,
+      .accept_rollback = options_.accept_rollback,
+      .member_allow = host_.member_allow,
+      .keeps_events_for_watch = is_embedded && !options_.on_user_event,
+      .finish_node_options = std::bind_front(&ServerCore::FinishNodeOptions, this, options.log)};
+  auto agent = AgentInternals::Start(std::move(options), host);
   if (!agent.ok()) mark_if_unused();  // a failed start can create the directory
   SOTTO_ASSIGN_OR_RETURN(agent_, std::move(agent));
   absl::Status marked = directory.SetEmbedded(is_embedded);
@@ -118,13 +124,10 @@ AgentOptions ServerCore::OptionsOfAgent() {
     state_syncs_.OnRecord(record, StateSyncWatch::Clock::now());
     log_->Write(record);
   };
-  options.configure_node = [this, log = options.log](NodeOptions& node) {
+  options.configure_node = [this](NodeOptions& node) {
     node.software = BuildVersion();
     node.tags.clear();
     if (options_.configure_node) options_.configure_node(node);
-    ConfigureServices(node, log);
-    ConfigureTags(node, log);
-    output_.LoadHandlers(config_, node);  // the directory is locked now
   };
   options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
     output_.OnEvent(agent, event, view);
@@ -144,11 +147,17 @@ AgentOptions ServerCore::OptionsOfAgent() {
 
 // The agent's own subscription is one of the node's query handlers.
 bool ServerCore::ProgramAnswers(Agent& agent) const {
-  return options_.on_query || agent.node().CountQueryHandlers() > 1;
+  return options_.on_query || NodeInternals(agent.node()).CountQueryHandlers() > 1;
+}
+
+void ServerCore::FinishNodeOptions(const LogSink& log, InternalNodeOptions& node) {
+  ConfigureServices(node, log);
+  ConfigureTags(node, log);
+  output_.LoadHandlers(config_, node);  // the directory is locked now
 }
 
 // Adds the operator's tags to the program's.
-void ServerCore::ConfigureTags(NodeOptions& node, const LogSink& log) {
+void ServerCore::ConfigureTags(InternalNodeOptions& node, const LogSink& log) {
   const std::vector<Tag>& loaded = config_.node.tags;
   stored_tags_ = std::make_unique<StoredTags>(config_.node.state_dir,
                                               host_.configured_tags.value_or(loaded), log);
@@ -160,7 +169,7 @@ void ServerCore::ConfigureTags(NodeOptions& node, const LogSink& log) {
 }
 
 // Adds the operator's instances and drains to the program's instances.
-void ServerCore::ConfigureServices(NodeOptions& node, const LogSink& log) {
+void ServerCore::ConfigureServices(InternalNodeOptions& node, const LogSink& log) {
   services_ = std::make_unique<ServiceRegistry>(config_.node.state_dir, config_.services, log);
   if (!ApplyStateUpdate({}, {.offer = node.services}).ok()) return;  // Node::Start reports it
   for (const Service& service : node.services) {
@@ -176,7 +185,7 @@ void ServerCore::ConfigureServices(NodeOptions& node, const LogSink& log) {
     absl::StatusOr<uint64_t> version;
     const absl::Status status =
         services_->UpdateFromProgram(update, [&](const StateUpdate& merged) {
-          version = running.ApplyState(merged);
+          version = NodeInternals(running).ApplyState(merged);
           return version.status();
         });
     return status.ok() ? version : status;
@@ -198,7 +207,7 @@ void ServerCore::BeginServices() {
   Node* const node = &agent_->node();
   const std::shared_ptr<const NodeView> view = node->View();
   const auto publish = [node](const StateUpdate& update) {
-    const absl::Status status = node->ApplyState(update).status();
+    const absl::Status status = NodeInternals(*node).ApplyState(update).status();
     // During the leave, the registry still stores a change, such as a drain, for the next start.
     return ErrorCode(status) == codes::kNodeNotReady ? absl::OkStatus() : status;
   };
@@ -240,7 +249,7 @@ void ServerCore::LogReady() {
                     {"advertised", JoinEndpoints(view->advertised, ",")},
                     {"cipher", std::string(ToString(view->algorithm))},
                     {"key", ToString(view->sealing_key)},
-                    {"boot", absl::StrCat(agent_->admin().boot_number())},
+                    {"boot", absl::StrCat(admin().boot_number())},
                     {"admin", config_.admin.socket}}};
   if (!config_.http.bind.empty()) record.fields.emplace_back("http", config_.http.bind);
   process_.DescribeListeners(&record);
@@ -290,15 +299,15 @@ absl::Status ServerCore::PrepareRestart(std::chrono::milliseconds timeout) {
   absl::Status status = FlushTopics(timeout);
   LogUnflushedTopics(status, *log_);
   backend_->state()->vips->AwaitHandover(/*for_restart=*/true);
-  agent_->admin().PrepareRestart();
+  admin().PrepareRestart();
   log_->Write({LogLevel::kInfo, "ending_for_restart", {{"node", config_.node.name}}});
   return status;
 }
 
 void ServerCore::Finish(bool for_restart) {
   services_->Stop(for_restart);
-  agent_->admin().StopDiscovery(/*remove=*/!for_restart);
-  agent_->admin().FinishLeave();
+  admin().StopDiscovery(/*remove=*/!for_restart);
+  admin().FinishLeave();
   output_.handlers().Stop();  // they answer queries through the node
   log_->Write({LogLevel::kInfo, "stopped", {{"node", config_.node.name}}});
   log_->Finish();
@@ -323,7 +332,7 @@ void ServerCore::Tick() {
   services_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
-  agent_->admin().ReportFindings(ListFindings(snapshot, notes));
+  admin().ReportFindings(ListFindings(snapshot, notes));
   const std::string health(OverallHealth(notes));
   const auto alive =
       std::ranges::count(snapshot.view->members, MemberState::kAlive, &MemberInfo::state);

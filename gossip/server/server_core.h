@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/agent/agent_internals.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/server/event_output.h"
 #include "gossip/server/node_backend.h"
@@ -46,6 +47,7 @@ class ServerCore {
 
   const ForkGuard& fork() const { return fork_; }
   Agent& agent() { return *agent_; }
+  AgentAdmin& admin() const { return AgentInternals::AdminOf(*agent_); }
   AdminBackend& backend() { return *backend_; }
   StopWait& stop_wait() { return stop_wait_; }
 
@@ -67,8 +69,9 @@ class ServerCore {
   absl::Status StartAgent();
   AgentOptions OptionsOfAgent();
   bool ProgramAnswers(Agent& agent) const;
-  void ConfigureTags(NodeOptions& node, const LogSink& log);
-  void ConfigureServices(NodeOptions& node, const LogSink& log);
+  void FinishNodeOptions(const LogSink& log, InternalNodeOptions& node);
+  void ConfigureTags(InternalNodeOptions& node, const LogSink& log);
+  void ConfigureServices(InternalNodeOptions& node, const LogSink& log);
   void QueueUpdate(const Event& event);
   void BeginServices();
   void StartApi();

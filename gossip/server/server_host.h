@@ -63,6 +63,14 @@ struct ServerHost {
   std::optional<std::vector<Tag>> configured_tags{};
 };
 
+// The calls of a server that only sottod uses.
+class ServerInternals {
+ public:
+  // As Server::Start, for a caller that has loaded the configuration.
+  static absl::StatusOr<std::unique_ptr<Server>> Start(ServerOptions options, ServerHost host);
+  static ServerCore& CoreOf(Server& server);
+};
+
 // Loads and checks the configuration of an embedded server, and opens its log.
 absl::StatusOr<ServerHost> LoadEmbeddedHost(const ServerOptions& options);
 

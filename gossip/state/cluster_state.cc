@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/state/cluster_state_internals.h"
 #include "gossip/state/last_run_key.h"
 #include "gossip/state/lookup_rule.h"
 #include "gossip/state/placement.h"
@@ -199,12 +200,13 @@ std::vector<const StateDocument*> ClusterState::Documents() const {
   return documents;
 }
 
-std::set<std::string> ClusterState::ServicesChangedSince(const ClusterState& before) const {
-  std::set<std::string> names = services_->Differences(*before.services_);
-  names.merge(ServicesThatDifferIn(*stale_, *before.stale_));
-  if (stale_->restored.empty() || members_ == before.members_) return names;
-  for (const ServiceInstance& one : stale_->restored) {
-    if ((FindDocument(one.member) == nullptr) != (before.FindDocument(one.member) == nullptr)) {
+std::set<std::string> ClusterStateInternals::ChangedServices(const ClusterState& before,
+                                                             const ClusterState& now) {
+  std::set<std::string> names = now.services_->Differences(*before.services_);
+  names.merge(ServicesThatDifferIn(*now.stale_, *before.stale_));
+  if (now.stale_->restored.empty() || now.members_ == before.members_) return names;
+  for (const ServiceInstance& one : now.stale_->restored) {
+    if ((now.FindDocument(one.member) == nullptr) != (before.FindDocument(one.member) == nullptr)) {
       names.insert(LowerCaseName(one.service.name));
     }
   }
@@ -233,10 +235,12 @@ std::vector<ServiceInstance> ClusterState::Resolve(
   return instances;
 }
 
-std::vector<ServiceInstance> ClusterState::InstancesIgnoringCase(std::string_view service) const {
-  return Resolve(services_->Find(service), [name = std::string(service)](const Service& one) {
-    return absl::EqualsIgnoreCase(one.name, name);
-  });
+std::vector<ServiceInstance> ClusterStateInternals::InstancesIgnoringCase(
+    const ClusterState& state, std::string_view service) {
+  return state.Resolve(state.services_->Find(service),
+                       [name = std::string(service)](const Service& one) {
+                         return absl::EqualsIgnoreCase(one.name, name);
+                       });
 }
 
 absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string_view service,

@@ -14,6 +14,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
 #include "gossip/state/error_text_internal.h"
+#include "gossip/state/shared_check.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
 

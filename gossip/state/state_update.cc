@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <set>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/state/error_text_internal.h"
+#include "gossip/state/vip_candidates.h"
 #include "sotto/coded_error.h"
 
 namespace sotto {
@@ -54,16 +56,10 @@ void DropSharedChecks(StateEntries& entries) {
   }
 }
 
-absl::Status ReplaceVipCandidates(const StateEntries& candidates, StateEntries& entries) {
-  std::erase_if(entries, [](const auto& entry) { return entry.first.starts_with(kVipKeyPrefix); });
-  for (const auto& [lock, record] : candidates) {
-    const std::string key = std::string(kVipKeyPrefix) + lock;
-    SOTTO_RETURN_IF_ERROR(CheckWritableKey(lock));
-    SOTTO_RETURN_IF_ERROR(CheckStateLimit("a key", key.size(), "bytes", kStateKeyBytesMax));
-    SOTTO_RETURN_IF_ERROR(CheckStateLimit(key, record.size(), "bytes", kStateValueBytesMax));
-    entries[key] = record;
-  }
-  return absl::OkStatus();
+absl::StatusOr<StateEntries> FitDocument(StateEntries entries) {
+  if (StateBytes(entries) > kStateBytesMax) DropSharedChecks(entries);
+  SOTTO_RETURN_IF_ERROR(CheckDocumentLimits(entries));
+  return entries;
 }
 
 }  // namespace
@@ -95,12 +91,20 @@ absl::StatusOr<StateEntries> ApplyStateUpdate(const StateEntries& entries,
     }
     result[ServiceKey(id)] = EncodeServiceRecord(service);
   }
-  if (update.vip_candidates) {
-    SOTTO_RETURN_IF_ERROR(ReplaceVipCandidates(*update.vip_candidates, result));
+  return FitDocument(std::move(result));
+}
+
+absl::StatusOr<StateEntries> WithVipCandidates(StateEntries entries,
+                                               const StateEntries& candidates) {
+  std::erase_if(entries, [](const auto& entry) { return entry.first.starts_with(kVipKeyPrefix); });
+  for (const auto& [lock, record] : candidates) {
+    const std::string key = std::string(kVipKeyPrefix) + lock;
+    SOTTO_RETURN_IF_ERROR(CheckWritableKey(lock));
+    SOTTO_RETURN_IF_ERROR(CheckStateLimit("a key", key.size(), "bytes", kStateKeyBytesMax));
+    SOTTO_RETURN_IF_ERROR(CheckStateLimit(key, record.size(), "bytes", kStateValueBytesMax));
+    entries[key] = record;
   }
-  if (StateBytes(result) > kStateBytesMax) DropSharedChecks(result);
-  SOTTO_RETURN_IF_ERROR(CheckDocumentLimits(result));
-  return result;
+  return FitDocument(std::move(entries));
 }
 
 absl::Status CheckStateVersion(const StateUpdate& update, uint64_t version) {

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "gossip/state/cluster_state_internals.h"
 #include "gossip/state/service_index.h"
 #include "sotto/state_update.h"
 
@@ -66,7 +67,7 @@ StateWatcher WatchService(std::string service,
              const ClusterStateRef& state) mutable {
     if (!state->ready()) return;
     if (const ClusterStateRef before = std::exchange(last, state)) {
-      const std::set<std::string> changed = state->ServicesChangedSince(*before);
+      const std::set<std::string> changed = ClusterStateInternals::ChangedServices(*before, *state);
       if (service.empty() ? changed.empty() : !changed.contains(LowerCaseName(service))) return;
     }
     absl::StatusOr<std::vector<ServiceInstance>> instances = state->Instances(service, filter);

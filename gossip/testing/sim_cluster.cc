@@ -15,6 +15,7 @@
 #include "gossip/node/roster_minority.h"
 #include "gossip/node/state/state_writer.h"
 #include "gossip/testing/sim_cluster_bus.h"
+#include "gossip/testing/sim_cluster_internals.h"
 #include "gossip/testing/sim_cluster_leases.h"
 #include "gossip/testing/sim_cluster_log.h"
 #include "gossip/testing/sim_cluster_member.h"
@@ -741,8 +742,8 @@ std::chrono::nanoseconds SimCluster::HealBound() const { return impl_->world().H
 
 std::string SimCluster::Report() const { return impl_->Report(); }
 void SimCluster::Note(std::string_view text) { impl_->log().AddNote(std::string(text)); }
-SimLog& LogOf(SimCluster& sim) { return sim.impl_->log(); }
-sim::Network& NetworkOf(SimCluster& cluster) { return cluster.impl_->world().network(); }
+SimLog& SimClusterInternals::LogOf(SimCluster& cluster) { return cluster.impl_->log(); }
+sim::World& SimClusterInternals::WorldOf(SimCluster& cluster) { return cluster.impl_->world(); }
 
 uint64_t SimCluster::callback_exceptions() const {
   uint64_t count = 0;

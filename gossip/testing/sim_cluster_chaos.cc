@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gossip/protocol/rng.h"
+#include "gossip/testing/sim_cluster_internals.h"
 #include "gossip/testing/sim_cluster_log.h"
 #include "gossip/testing/sim_cluster_trial.h"
 #include "gossip/testing/world.h"
@@ -52,7 +53,7 @@ class FaultRunner final : public Runner {
  public:
   FaultRunner(SimCluster& sim, Factory create, const ChaosOptions& options)
       : sim_(sim),
-        log_(LogOf(sim)),
+        log_(SimClusterInternals::LogOf(sim)),
         create_(std::move(create)),
         options_(options),
         random_(sim.seed() ^ 0x6368616f73),

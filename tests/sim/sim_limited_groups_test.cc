@@ -13,6 +13,8 @@
 
 #include "gossip/protocol/lease/machine.h"
 #include "gossip/protocol/permissions.h"
+#include "gossip/state/vip_candidates.h"
+#include "gossip/testing/sim_cluster_internals.h"
 #include "gossip/testing/world.h"
 #include "gossip/wire/lease_codec.h"
 #include "gossip/wire/wire.h"
@@ -273,10 +275,9 @@ class LimitedClusterTest : public ::testing::Test {
   void TryName(const std::string& name, const std::string& receiver) {
     const auto reads = Subscribe(0, name);
     const auto receives = Subscribe(1, name);
-    EXPECT_TRUE(cluster_
-                    .UpdateState(0, {.offer = {{.name = name, .port = 80}},
-                                     .vip_candidates = StateEntries{{name, "x"}}})
-                    .ok());
+    EXPECT_TRUE(cluster_.Offer(0, {.name = name, .port = 80}).ok());
+    sim::World& world = testing::SimClusterInternals::WorldOf(cluster_);
+    world.SetState(0, WithVipCandidates(world.stored_state(0), {{name, "x"}}).value());
     EXPECT_TRUE(cluster_.SendEvent(0, name, ""));
     EXPECT_TRUE(cluster_.SendDatagram(0, receiver, "x"));
     EXPECT_TRUE(cluster_.SendAsync(0, receiver, "x", 1s, nullptr).ok());

@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/protocol/rng.h"
 #include "gossip/testing/network.h"
+#include "gossip/testing/sim_cluster_internals.h"
 #include "gossip/testing/world.h"
 #include "sotto/sim_cluster.h"
 #include "tests/support/seeds.h"
@@ -283,8 +284,9 @@ std::string RunJobBehindBadLinks(uint64_t seed, BadLinks links) {
         continue;
       }
       const uint32_t node = links == BadLinks::kSubscriberLacksUdp ? 4 : 0;
-      NetworkOf(cluster).Set(node, other, {.drops_datagrams = true});
-      NetworkOf(cluster).Set(other, node, {.drops_datagrams = true});
+      sim::Network& network = testing::SimClusterInternals::WorldOf(cluster).network();
+      network.Set(node, other, {.drops_datagrams = true});
+      network.Set(other, node, {.drops_datagrams = true});
     }
   };
   repair();

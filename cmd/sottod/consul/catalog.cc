@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "gossip/state/cluster_state_internals.h"
 #include "sotto/endpoint_text.h"
 
 namespace sotto::consul {
@@ -26,7 +27,7 @@ std::map<std::string, CatalogNode> MembersOf(const NodeView& view) {
 std::vector<CatalogInstance> CatalogInstancesOf(const ClusterState& state,
                                                 const std::string& service) {
   std::vector<CatalogInstance> instances;
-  for (ServiceInstance& one : state.InstancesIgnoringCase(service)) {
+  for (ServiceInstance& one : ClusterStateInternals::InstancesIgnoringCase(state, service)) {
     if (one.member_state > MemberState::kDead) continue;
     instances.push_back({{.name = std::move(one.member)},
                          std::move(one.service),
@@ -55,7 +56,7 @@ void Catalog::Update(ClusterStateRef state, const std::shared_ptr<const NodeView
   std::set<std::string> members;
   ReadView(view, &members);
   std::map<std::string, std::vector<CatalogInstance>> services;
-  for (const std::string& name : state_->ServicesChangedSince(*before)) {
+  for (const std::string& name : ClusterStateInternals::ChangedServices(*before, *state_)) {
     services[name] = CatalogInstancesOf(*state_, name);
     ReadPresences(name, services[name], &members);
   }

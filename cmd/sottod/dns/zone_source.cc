@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/state/cluster_state_internals.h"
+
 namespace sotto::dns {
 namespace {
 
@@ -32,7 +34,8 @@ std::vector<ZoneMember> ZoneMembersOf(const NodeView& view) {
 // `service` is in lower case.
 std::vector<ZoneInstance> ZoneInstancesOf(const ClusterState& state, const std::string& service) {
   std::vector<ZoneInstance> instances;
-  for (const ServiceInstance& instance : state.InstancesIgnoringCase(service)) {
+  for (const ServiceInstance& instance :
+       ClusterStateInternals::InstancesIgnoringCase(state, service)) {
     instances.push_back({.service = instance.service.name,
                          .endpoint = instance.endpoint,
                          .weight = SrvWeight(instance.service.weight),
@@ -77,14 +80,16 @@ class ZoneCache {
       empty_ = Build({});
       return;
     }
-    for (const std::string& service : state_->ServicesChangedSince(*before)) Drop(service);
+    for (const std::string& service : ClusterStateInternals::ChangedServices(*before, *state_)) {
+      Drop(service);
+    }
     if (unbuilt_.size() > unbuilt_max_) ListUnbuilt();
   }
 
   // Also forgets removed services, whose names would otherwise accumulate. Its cost is spread over
   // at least as many changes as there are services.
   void ListUnbuilt() {
-    unbuilt_ = state_->ServicesChangedSince(ClusterState());
+    unbuilt_ = ClusterStateInternals::ChangedServices(ClusterState(), *state_);
     unbuilt_max_ = 2 * unbuilt_.size();
     for (const auto& [service, zone] : services_) unbuilt_.erase(service);
   }

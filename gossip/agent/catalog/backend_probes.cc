@@ -8,6 +8,7 @@
 #include <set>
 
 #include "gossip/agent/catalog/socket_check.h"
+#include "gossip/state/shared_check.h"
 
 namespace sotto {
 namespace {

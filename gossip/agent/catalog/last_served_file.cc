@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gossip/agent/catalog/instance_lists.pb.h"
+#include "gossip/state/shared_check.h"
 #include "sotto/endpoint_text.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"

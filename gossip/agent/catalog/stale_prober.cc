@@ -12,6 +12,8 @@
 #include "gossip/agent/findings/services.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/base/clock.h"
+#include "gossip/node/node_internals.h"
+#include "gossip/node/roster_minority.h"
 #include "gossip/state/lookup_rule.h"
 #include "sotto/endpoint_text.h"
 
@@ -199,7 +201,7 @@ void StaleProber::Update(Instant now) {
   is_settled_ = stale.is_cut_off == is_alone_ && !probes_.has_targets() &&
                 std::ranges::none_of(input.instances, is_unconfirmed);
   must_store_ = state_->ready();
-  if (stale != *node_.State()->stale()) node_.SetStale(std::move(stale));
+  if (stale != *node_.State()->stale()) NodeInternals(node_).SetStale(std::move(stale));
 }
 
 void StaleProber::DropRestored(const ClusterState& state, Instant now) {
@@ -333,7 +335,7 @@ StalePolicy::Reach StaleProber::CountReach() const {
   const size_t alive = CountInState(*view_, MemberState::kAlive);
   size_t suspect = CountInState(*view_, MemberState::kSuspect);
   for (const std::string& name : awaited_) suspect += OwnerIn(*view_, name) == nullptr ? 1U : 0U;
-  if (view_->standing.isolated || view_->IsProtocolMinority() || (is_alone_ && suspect == 0)) {
+  if (view_->standing.isolated || IsProtocolMinority(*view_) || (is_alone_ && suspect == 0)) {
     return StalePolicy::Reach::kHalfOrLess;
   }
   const Roster::Census census = roster_.Get();

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "crypto/concat_secret.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/removal.h"
 #include "crypto/pki/succession.h"

@@ -26,6 +26,7 @@
 #include "gossip/agent/settings.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/socket_address.h"
+#include "gossip/node/roster_minority.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
 #include "sotto/event.h"
@@ -61,7 +62,7 @@ void AddStanding(const AgentStatus& s, Notes& notes) {
   }
   if (standing.isolated) {
     notes.push_back(findings::kIsolated.Note());
-  } else if (s.view->IsProtocolMinority()) {
+  } else if (IsProtocolMinority(*s.view)) {
     notes.push_back(findings::kMinority.Note());
   }
   if (!standing.announced && !standing.name_conflict && s.up_s > kAnnounceS) {
@@ -74,8 +75,7 @@ void AddStanding(const AgentStatus& s, Notes& notes) {
     notes.push_back(findings::kSendsRefused.Note(standing.sends_refused));
   }
   // The members stop sending to a node that is cut off, so silence does not prove a recovery.
-  const bool may_last =
-      standing.has_key_errors || standing.isolated || s.view->IsProtocolMinority();
+  const bool may_last = standing.has_key_errors || standing.isolated || IsProtocolMinority(*s.view);
   if (may_last && s.key_trouble_s_ago && *s.key_trouble_s_ago < kKeyTroubleS) {
     notes.push_back(findings::kKeyTrouble.Note(std::lround(*s.key_trouble_s_ago)));
   }
@@ -315,7 +315,7 @@ void AddRefusals(const AgentStatus& s, Notes& notes) {
   const std::string counts = absl::StrJoin(by_code, ", ", absl::PairFormatter(" "));
   // A stranger may connect to any node. A node that no member accepts has the wrong key or CA.
   const bool is_alone = IsAlone(*s.view);
-  const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->IsProtocolMinority();
+  const bool is_cut_off = is_alone || s.view->standing.isolated || IsProtocolMinority(*s.view);
   if (is_cut_off && revoked != nullptr && !HasNote(notes, codes::kEvicted)) {
     notes.push_back(findings::kEvictedByPeer.Note(revoked->peer));
   }

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/authority.h"
 #include "crypto/sha256.h"
+#include "gossip/node/roster_minority.h"
 #include "sotto/coded_error.h"
 
 namespace sotto {
@@ -80,7 +81,7 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
 std::string KeyHashOf(std::string_view public_key_der) { return Sha256Bytes(public_key_der); }
 
 bool MayBeCutOff(const NodeView& view, const std::map<std::string, int64_t>& delays_s) {
-  if (!view.standing.isolated && !view.IsProtocolMinority()) return false;
+  if (!view.standing.isolated && !IsProtocolMinority(view)) return false;
   return std::ranges::any_of(view.members, [&](const MemberInfo& member) {
     const auto delay = delays_s.find(member.name);
     // An evicted member has no address.

@@ -13,6 +13,8 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/contacts.h"
+#include "gossip/node/node_internals.h"
+#include "gossip/node/roster_minority.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
 #include "sotto/event.h"
@@ -48,7 +50,7 @@ SqlTime In(milliseconds time) { return std::chrono::steady_clock::now() + time; 
 
 // Others may be there that this node does not see.
 bool IsUrgent(const NodeView& view) {
-  return IsAlone(view) || view.standing.isolated || view.IsProtocolMinority();
+  return IsAlone(view) || view.standing.isolated || IsProtocolMinority(view);
 }
 
 // Who has left, or is silent because another runs under its name, does not want to be found.
@@ -315,7 +317,7 @@ absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadReplicaRows(const
   std::erase_if(unmet_rows_, [&](const DiscoveryRow& row) { return live.contains(row.id); });
   UnmetReplicas::Verdict verdict =
       unmet_.Update(unmet_rows_, Clock::now().time_since_epoch() / milliseconds(1), UnixMillis());
-  node_->ExpectMembersFor(milliseconds(verdict.running_for_ms));
+  NodeInternals(*node_).ExpectMembersFor(milliseconds(verdict.running_for_ms));
   dialed_ids_.clear();
   for (const DiscoveryRow& row : verdict.to_dial) dialed_ids_.push_back(row.id);
   const std::lock_guard lock(mutex_);

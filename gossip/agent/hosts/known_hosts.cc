@@ -11,6 +11,7 @@
 #include "gossip/agent/hosts/roster_inputs.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/member_limits.h"
+#include "gossip/node/roster_minority.h"
 #include "sotto/event.h"
 
 namespace sotto {
@@ -391,7 +392,7 @@ bool KnownHosts::ReportMissing(const NodeView& view) {
   std::vector<MemberInfo> missing = Dead();
   std::erase_if(missing, [&](const MemberInfo& one) { return !unreported_.contains(one.name); });
   const bool is_outnumbered = !missing.empty() && roster_.Get().Voters().first < missing.size();
-  if (live_.empty() || view.standing.isolated || view.IsProtocolMinority() || is_outnumbered) {
+  if (live_.empty() || view.standing.isolated || IsProtocolMinority(view) || is_outnumbered) {
     report_at_ = Instant::Never();
     return false;
   }
@@ -431,7 +432,7 @@ std::optional<KnownHosts::Minority> KnownHosts::FindMinority(const NodeView& vie
 
 void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const {
   const std::shared_ptr<const NodeView> view = env_.View();
-  if (view->standing.isolated || view->IsProtocolMinority()) return;
+  if (view->standing.isolated || IsProtocolMinority(*view)) return;
   if (const std::optional<Minority> minority = FindMinority(*view, show_dead)) {
     notes->push_back(findings::kMinorityAfterRestart.Note(minority->dead, minority->known));
   }

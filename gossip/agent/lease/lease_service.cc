@@ -19,6 +19,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
 #include "gossip/lease/lease_text.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/protocol/reply_wait.h"
 #include "gossip/wire/lease_codec.h"
 #include "sotto/coded_error.h"
@@ -101,20 +102,21 @@ bool IsStoredLockVoter(const std::string& state_dir, const std::string& name) {
 LeaseService::LeaseService(Options options)
     : options_(std::move(options)),
       path_(StateDirectory(options_.state_dir).PathOf(StateFile::kLeases)) {
-  LeaseDriver::Host host{
-      .name = options_.name,
-      .seed = options_.seed,
-      .now = BootNow,
-      .wake = [this] { Wake(); },
-      .view = [this] { return node_->View(); },
-      .send = [this](const std::string& member,
-                     std::string payload) { node_->SendLeaseDatagram(member, std::move(payload)); },
-      .store = [this](const lease::StoredState& state) { Store(state); },
-      .post = options_.post_callback,
-      .is_evicted = options_.is_evicted,
-      .on_change = std::bind_front(&LeaseService::OnHolderChange, this),
-      .is_name_evicted = std::bind_front(&Roster::IsEvicted, options_.roster),
-      .ephemeral_members = [this] { return EphemeralMembers(); }};
+  LeaseDriver::Host host{.name = options_.name,
+                         .seed = options_.seed,
+                         .now = BootNow,
+                         .wake = [this] { Wake(); },
+                         .view = [this] { return node_->View(); },
+                         .send =
+                             [this](const std::string& member, std::string payload) {
+                               NodeInternals(*node_).SendLeaseDatagram(member, std::move(payload));
+                             },
+                         .store = [this](const lease::StoredState& state) { Store(state); },
+                         .post = options_.post_callback,
+                         .is_evicted = options_.is_evicted,
+                         .on_change = std::bind_front(&LeaseService::OnHolderChange, this),
+                         .is_name_evicted = std::bind_front(&Roster::IsEvicted, options_.roster),
+                         .ephemeral_members = [this] { return EphemeralMembers(); }};
   host.report_change = options_.report_change;
   host.unix_ms = UnixMillis;
   host.warn = [this](const std::string& lock, const absl::Status& status) {

@@ -63,7 +63,7 @@ class LeaseService {
 
   // Call it before any use of the driver.
   void SetNode(Node* node) { node_ = node; }
-  // For NodeOptions::on_lease_datagram.
+  // For InternalNodeOptions::on_lease_datagram.
   void Receive(const std::string& from, const std::string& payload);
   // Call it when the node begins to run.
   void Begin();

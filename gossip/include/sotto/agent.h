@@ -37,8 +37,6 @@
 namespace sotto {
 
 class Agent;
-class AgentAdmin;
-struct AgentHost;
 struct AgentParts;
 
 // node.state_dir and gossip.bind are required, and so is node.name at the first start.
@@ -69,8 +67,7 @@ struct AgentOptions : AgentConfig {
   LogSink log{};
   // Sets further node options, such as `on_message` or `protocol`. It runs once, when the state
   // directory is locked. Afterwards the agent sets the names, threads, log, keys, certificates,
-  // boot number, `on_guest`, `on_agent_query` and
-  // `on_lease_datagram`. `state` already holds the stored keys.
+  // boot number, `on_guest` and `on_agent_query`. `state` already holds the stored keys.
   std::function<void(NodeOptions&)> configure_node{};
 
   // During a partition, the instances of lost members can stay served while they pass this node's
@@ -144,11 +141,8 @@ class Agent {
   // Call it before Leases::SetVoters. It changes nothing, and can also wait 3 s.
   absl::Status CheckVoters(const VoterChange& change, CostGuard& guard);
 
-  // For Server, which checks its configuration and certificates itself. Not a stable interface.
-  static absl::StatusOr<std::unique_ptr<Agent>> Start(AgentOptions options, const AgentHost& host);
-  AgentAdmin& admin();
-
  private:
+  friend class AgentInternals;
   Agent();
 
   std::unique_ptr<AgentParts> parts_;

@@ -34,7 +34,7 @@ struct AgentConfig {
   struct Encryption {
     bool allow_weak_key = false;
     bool allow_hex_looking_key = false;
-    std::string kek{};         // a KEK source (store/files/kek_source.h); empty: none
+    std::string kek{};         // as the setting encryption.kek; empty: none
     std::string kek_active{};  // the active KEK's file name; empty: there is only one
     bool accept_plain_update = false;
   };

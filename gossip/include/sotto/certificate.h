@@ -1,7 +1,7 @@
 // X.509 certificates as sotto reads them: who it names, in which role, until when.
 //
 // Identity is one URI SAN, sotto://<cluster>/node/<name> or sotto://<cluster>/admin/<name>. Other
-// certificates need vouching (vouching.h). OpenSSL's types stay in *_internal.h and .cc files.
+// certificates need vouching (docs/company-certificates.md). This header has no OpenSSL type.
 // Threads: immutable after parsing; share freely.
 #ifndef SOTTO_GOSSIP_INCLUDE_SOTTO_CERTIFICATE_H_
 #define SOTTO_GOSSIP_INCLUDE_SOTTO_CERTIFICATE_H_
@@ -40,14 +40,14 @@ class Certificate {
  public:
   static constexpr size_t kDerBytesMax = 4096;
 
-  struct Native;  // certificate_internal.h
+  struct Native;  // holds OpenSSL's objects
 
   // INVALID_ARGUMENT CERT_UNREADABLE: not one certificate, or too long.
   static absl::StatusOr<std::shared_ptr<const Certificate>> FromDer(std::span<const uint8_t> der);
   // The same of what OpenSSL has parsed.
   static absl::StatusOr<std::shared_ptr<const Certificate>> FromNative(Native native);
   // The first certificate of a PEM text, or all of them: whole, or refused with the line of the
-  // damage. crypto/pki/pem_text.h says what is taken.
+  // damage.
   static absl::StatusOr<std::shared_ptr<const Certificate>> FromPem(std::string_view pem);
   static absl::StatusOr<std::vector<std::shared_ptr<const Certificate>>> AllFromPem(
       std::string_view pem);
@@ -98,7 +98,7 @@ std::string ToPem(const Certificate& certificate);
 // Given as the moment of a verdict: the dates of certificates do not count.
 inline constexpr int64_t kAnyTime = INT64_MIN;
 
-// Intermediates that were seen in chains that hold (crypto/pki/issuer_pool.h).
+// Intermediates that were seen in chains that hold.
 class IssuerPool;
 std::shared_ptr<IssuerPool> MakeIssuerPool();
 

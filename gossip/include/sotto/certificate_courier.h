@@ -32,7 +32,7 @@ class CertificateCourier {
 
   // Returns the PKCS#10 request for the node's next certificate, as DER of at most 1000 bytes, or
   // empty if renewal is not due. `succeeds` means that the issuer's CA replaces the signer of
-  // `used` (crypto/pki/succession.h), which makes renewal due.
+  // `used`, which makes renewal due.
   // Runs on the node's strand, so it must not block or call the node.
   virtual std::string Request(const Certificate& used, bool succeeds) = 0;
   // Validates a DER certificate from an unverified issuer, and stores it durably. `used` has no

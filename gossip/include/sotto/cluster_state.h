@@ -95,9 +95,6 @@ class ClusterState {
   uint64_t revision() const { return revision_; }
   // Rises when an instance or the readiness changes. Use it as a cache key.
   uint64_t services_revision() const { return services_revision_; }
-  // The services, in lower case, whose instances or probe results may differ between the two
-  // snapshots. It reads no instance of an unchanged service, and does not check readiness.
-  std::set<std::string> ServicesChangedSince(const ClusterState& before) const;
 
   // Null if the member has no visible document. It does not check readiness.
   const StateDocument* StateOf(std::string_view member) const;
@@ -113,8 +110,6 @@ class ClusterState {
   absl::StatusOr<std::vector<ServiceInstance>> InstancesWithTag(
       std::string_view service, std::string_view tag,
       InstanceFilter filter = InstanceFilter::kServed) const;
-  // All instances of one service, in every spelling of its name. It does not check readiness.
-  std::vector<ServiceInstance> InstancesIgnoringCase(std::string_view service) const;
   // Up to `count` owners of `key` among the served instances, by rendezvous hashing. Ownership is
   // not exclusive: each side of a partition has its own owner. A `tag` limits the candidates.
   // A stale instance owns no key.
@@ -131,6 +126,8 @@ class ClusterState {
   const StaleSetRef& stale() const { return stale_; }
 
  private:
+  friend class ClusterStateInternals;
+
   struct Member {
     StateDocument document;
     std::vector<std::shared_ptr<const ServiceInstance>> instances;

@@ -15,7 +15,7 @@ namespace sotto {
 // signs one.
 struct EvictOrder {
   std::string name;
-  std::string line;             // may be followed by the line of a removal (crypto/pki/removal.h)
+  std::string line;             // may be followed by the line of a removal
   bool rekey = false;           // the members replace every key that the host may have
   bool access_removed = false;  // evict nobody: the host can no longer read the shared database
   bool check = false;           // evict nobody: ask the members again about an earlier eviction

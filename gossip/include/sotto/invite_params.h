@@ -13,7 +13,7 @@ struct InviteParams {
   int64_t valid_s = 3'600;
   uint32_t uses = 1;
   std::string name{};  // the only name that the token admits; empty: any unused name
-  // Not empty: a group token (group_tokens.h), which has neither `uses` nor `name`.
+  // Not empty: a group token, which has neither `uses` nor `name`.
   std::string group = {};
   int64_t ephemeral_s = 0;  // for a group token, as in GroupMark
   // Where hosts find an issuer, as "host:port". Empty: the issuer's advertised addresses.

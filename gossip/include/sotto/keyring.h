@@ -75,7 +75,7 @@ using ClusterKeyRef = std::shared_ptr<const ClusterKey>;
 
 class Keyring {
  public:
-  // As many as a store keeps (key_rows.h), and those of others that open only.
+  // As many as a store keeps, and those of others that open only.
   static constexpr size_t kKeysMax = 12;
 
   // Adds a key for opening; the first one also seals. A key already present is OK.

@@ -77,9 +77,6 @@ struct ReceivedMessage {
   std::string payload;
 };
 
-class MessageReceivers;
-class Node;
-
 struct NodeOptions {
   // `protocol` for one site, one machine, or sites apart.
   static NodeOptions Lan();
@@ -134,7 +131,7 @@ struct NodeOptions {
   // Takes datagrams of SendDatagram(), one at a time. Where 1,024 wait, further ones are dropped.
   // Null: all are.
   std::function<void(const ReceivedMessage&)> on_datagram{};
-  // Takes over a connection that begins with kGuestPreface (guest.h), behind that byte; has to
+  // Takes over the connection of a host that asks to enroll, after its first byte, 'J'. It must
   // close the descriptor. Null: such connections are refused.
   std::function<void(int fd)> on_guest{};
   uint64_t seed = 0;  // 0: from the system's generator
@@ -152,34 +149,17 @@ struct NodeOptions {
   // runs on the caller's thread, one call at a time, and must not change the keys itself. If it
   // fails, the update fails with its status. Null: the keys are kept in memory only.
   std::function<absl::Status(const StateEntries&)> persist_state{};
-  // For Agent, which runs the leases. It is called under the node's lock, so it must neither block
-  // nor call the node. Null: this node takes no part in leases.
-  std::function<void(const std::string& from, const std::string& payload)> on_lease_datagram{};
   // The members that were alive when this node stopped. State() waits up to 10 s for them before it
   // is ready, unless a member that is ready supplies the state.
   std::vector<std::string> expected_members{};
   // Like `post_callback`, for the calls of `certificates` that write to the disk. They then run
   // beside the callbacks, so a hung disk does not delay those. Null: they run as callbacks.
   std::function<void(std::function<void()> work)> post_disk_work{};
-  // For Agent: whether `on_agent_query` must answer this query as disk work. It is called under the
-  // node's lock, so it must neither block nor call the node. Null: never.
-  std::function<bool(const ReceivedQuery&)> agent_query_uses_disk{};
   // The node knew no other member when it stopped. As on a first boot, State() then does not wait
   // for members to reconnect.
   bool was_only_member = false;
-  // For Server, which merges the program's tags and instances with the operator's. SetTags calls
-  // the first, and an update that offers or withdraws calls the second, on the caller's thread.
-  // They publish the result with ApplyTags and ApplyState. Null: the change is published as it is.
-  std::function<absl::Status(Node&, std::vector<Tag>)> merge_tags{};
-  std::function<absl::StatusOr<uint64_t>(Node&, const StateUpdate&)> merge_services{};
   // Whether the pause after a failed Knock grows from 10 s to 10 minutes. Otherwise it stays 10 s.
   bool backs_off_hints = true;
-  // For Agent: tells the members that this node takes its locks from the database.
-  bool has_database_locks = false;
-  // For Server: gets the ids of the user events that a member held when this process joined, before
-  // they are delivered. It is called at least once at the join, under the node's lock, so it must
-  // neither block nor call the node.
-  std::function<void(const std::vector<Hash256>& ids)> on_join_history{};
 };
 
 // What the node has counted since it started.
@@ -247,9 +227,6 @@ struct NodeView {
   int64_t clock_skew_s = 0;
   // `standing.minority` is set only because of hosts that an agent remembers from before its start.
   bool is_minority_from_roster = false;
-
-  // The failure detector's own verdict, which sotto's decisions use.
-  bool IsProtocolMinority() const { return standing.minority && !is_minority_from_roster; }
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.
@@ -362,11 +339,6 @@ class Node {
   // Runs `watcher` as a callback until the handle is destroyed; see Watch for the handle.
   // WatchPrefix and WatchService (state_watch.h) make watchers.
   std::unique_ptr<Subscription> WatchState(StateWatcher watcher);
-  // For Agent, which probes the instances of lost members. It affects only this node's State().
-  void SetStale(StaleSet stale);
-  // For Agent, which remembers hosts across a restart. While it is set, views have
-  // `standing.minority`. A change of that flag is an event. The protocol does not see it.
-  void SetRosterMinority(bool is_minority);
   // Changes this member's document atomically, and returns its version. The other members get
   // about five versions a second at most, always with the last. After an error nothing has changed.
   // Errors: those of ApplyStateUpdate, CheckStateVersion and NodeOptions::persist_state.
@@ -386,9 +358,6 @@ class Node {
   // database. A member of this cluster that answers there is joined as through a contact; anybody
   // else is forgotten, and dialled again only after a pause that grows. Never waits.
   KnockAnswer Knock(std::string_view address);
-  // For Agent: starts a TLS handshake with `member`, and does not join it. If the member rejects
-  // this node's certificate as revoked, Refusals() will list that. It never waits for the member.
-  void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses);
   // Says goodbye and waits until it was heard, or `timeout` passed (DEADLINE_EXCEEDED: it was still
   // sent). The node stays up, silent. Begun only: OK.
   // If it can wait, it first flushes the topics for up to 2 s, or longer for far subscribers, and
@@ -400,8 +369,6 @@ class Node {
   // the node has published before it learned who subscribes or while it was cut off. Subscribers
   // may then have got neither the messages nor a gap, and later calls return the error again.
   absl::Status Leave(std::chrono::milliseconds timeout);
-  // For Agent: while it is set, topics and SendEvent fail with EVICTED.
-  void SetEvicted(bool is_evicted);
   // Says something to every member, this one included; each subscription hears it once. Names: 1 to
   // 64 bytes of [A-Za-z0-9._:/-], a letter or a digit first. INVALID_ARGUMENT EVENT_INVALID,
   // SAID_NAME_RESERVED, EVENT_TOO_LARGE (the message says how long the payload may be);
@@ -410,8 +377,9 @@ class Node {
   absl::Status SendEvent(std::string_view name, std::string_view payload, bool coalesce = true);
   // Asks every member that the filter matches. `on_reply` is called for each ack and answer,
   // `on_end` once, when all have answered or the time is over; either may be null. Beside names of
-  // the application's, `_sotto/ping` (an empty answer) and `_sotto/reach` (reach.h) are answered by
-  // every node. As SendEvent, and QUERY_INVALID, RESOURCE_EXHAUSTED QUERY_LIMIT.
+  // the application's, `_sotto/ping` (an empty answer) and `_sotto/reach` (whom the member has
+  // reached lately) are answered by every node.
+  // As SendEvent, and QUERY_INVALID, RESOURCE_EXHAUSTED QUERY_LIMIT.
   absl::StatusOr<QueryId> Query(QueryParams params, QueryReplyCallback on_reply,
                                 QueryEndCallback on_end);
   // Answers a ReceivedQuery, once. NOT_FOUND QUERY_UNKNOWN: answered already, over, or never heard;
@@ -419,9 +387,6 @@ class Node {
   absl::Status Answer(const QueryId& query, std::string_view payload);
   // NOT_FOUND MEMBER_UNKNOWN. FAILED_PRECONDITION: it is this node.
   absl::Status Forget(std::string_view name);
-  // For Agent: Forget for a host that the cluster has removed. A limited node may call it too, and
-  // then changes only its own member list.
-  absl::Status ApplyForget(std::string_view name);
   // The rule of another member's group. Empty: not limited. An unknown member may use nothing.
   std::optional<GroupRule> RuleOf(std::string_view member) const;
   // Why this member, or this node itself, was suspected: its last 8 cases, the newest last. Empty
@@ -439,8 +404,6 @@ class Node {
   std::map<std::string, CertificateRef> MemberCertificates() const;
   // INVALID_ARGUMENT TAGS_INVALID: keys twice, not of the alphabet, or more than kTagsBytesMax.
   absl::Status SetTags(std::vector<Tag> tags);
-  // For Agent: announces the codes of this node's problems, without an event on any member.
-  absl::Status SetFindings(std::vector<std::string> findings);
   // New certificates, CA bundle or CRL. Checked whole before anything changes; verdicts on
   // everybody's statements are redone, members whose certificate is refused now no longer count as
   // alive, and their streams are cut.
@@ -482,8 +445,6 @@ class Node {
   //   INVALID_ARGUMENT DATAGRAM_TOO_LARGE; UNAVAILABLE MEMBER_UNREACHABLE: it is not alive;
   //   RESOURCE_EXHAUSTED DATAGRAM_RATE_LIMITED: more than 256 a second to this member.
   absl::Status SendDatagram(std::string_view member, std::string_view payload);
-  // For Agent: the counterpart of NodeOptions::on_lease_datagram. Best effort.
-  void SendLeaseDatagram(std::string_view member, std::string payload);
   // Asks a member by datagram and over a stream, whatever is concluded of it; returns when both
   // have been answered or `timeout` has passed. Begun only: FAILED_PRECONDITION MUST_NOT_BLOCK.
   // NOT_FOUND MEMBER_UNKNOWN; FAILED_PRECONDITION MEMBER_IS_SELF; RESOURCE_EXHAUSTED
@@ -497,20 +458,8 @@ class Node {
   // and a test's question: is the loop alive?
   bool IsResponsive(std::chrono::milliseconds timeout);
 
-  // For Server: SetTags and UpdateState without NodeOptions::merge_tags and merge_services.
-  absl::Status ApplyTags(std::vector<Tag> tags);
-  absl::StatusOr<uint64_t> ApplyState(const StateUpdate& update);
-  // For Server: the number of subscriptions with WatchOptions::answers_queries.
-  size_t CountQueryHandlers() const;
-  // For Server: Join, Leave, Send and Ping stop waiting, now and later, with NODE_NOT_READY.
-  void CancelWaits();
-  // For Agent, which implements Cluster::WatchMessages with it.
-  MessageReceivers& message_receivers();
-  // For Agent: other nodes seem to be running. For this long from now, Topics::Flush waits after a
-  // publish unless this node has met a member. Each call replaces the previous one.
-  void ExpectMembersFor(std::chrono::milliseconds time);
-
  private:
+  friend class NodeInternals;
   Node();
   class Impl;
   std::shared_ptr<Impl> impl_;

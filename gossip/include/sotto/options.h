@@ -66,8 +66,8 @@ struct ProtocolOptions {
   // Who hears an accusation asks the accused itself, and what its host answers may end the
   // suspicion sooner. Off: experiments, as nodes before this did.
   bool quick_checks = true;
-  // Trades patience with hosts that restart a process, or lose their network for a moment, for time
-  // (probe_times.h).
+  // Detects failures sooner, but has less patience with hosts that restart a process or lose their
+  // network for a moment.
   bool hasty = false;
 
   // ---- dissemination ----------------------------------------------------------------------------

@@ -8,7 +8,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <initializer_list>
 #include <span>
 
 namespace sotto {
@@ -38,8 +37,6 @@ class SecretBytes {
   uint8_t* data_ = nullptr;
   size_t size_ = 0;
 };
-
-SecretBytes ConcatSecret(std::initializer_list<std::span<const uint8_t>> parts);
 
 // Sets up a locked heap for secrets, once for a process, before any other use. False if memory
 // could not be locked: secrets can then be swapped out, and the caller says so once.

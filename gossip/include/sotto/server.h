@@ -29,7 +29,6 @@
 namespace sotto {
 
 class ServerCore;
-struct ServerHost;
 
 // A sink for ServerOptions::log that writes to standard error from its own thread. If nobody reads
 // there, it drops lines and later logs their number. A server with this sink logs as sottod does,
@@ -114,11 +113,8 @@ class Server {
   // The node stays a member. `timeout` and the result are those of Topics::Flush.
   absl::Status PrepareRestart(std::chrono::milliseconds timeout);
 
-  // For sottod, which loads the configuration and owns the process. Not a stable interface.
-  static absl::StatusOr<std::unique_ptr<Server>> Start(ServerOptions options, ServerHost host);
-  ServerCore& core();
-
  private:
+  friend class ServerInternals;
   explicit Server(std::unique_ptr<ServerCore> core);
 
   std::unique_ptr<ServerCore> core_;

@@ -92,14 +92,7 @@ absl::Status ValidateServiceId(std::string_view id);
 absl::Status ValidateServiceLabel(std::string_view key, std::string_view value);
 // 1 to kServiceTagBytesMax bytes of UTF-8 without ASCII control characters.
 absl::Status ValidateServiceTag(std::string_view tag);
-// A slash, followed by at most 1023 visible ASCII characters.
-absl::Status CheckHttpPath(std::string_view path);
 absl::Status ValidateService(const Service& service);
-
-// One line of text, which is empty for kUnknown. `check` must be valid.
-std::string EncodeSharedCheck(const SharedCheck& check);
-// An invalid check, or a kind of a later release, becomes kPrivate.
-SharedCheck DecodeSharedCheck(std::string_view text);
 
 std::string ServiceKey(std::string_view id);
 // `service` must be valid. The length depends on neither the status nor the reason, so a change of

@@ -32,13 +32,7 @@
 #include "sotto/leases.h"
 #include "sotto/node.h"
 
-namespace sotto::sim {
-class Network;
-}  // namespace sotto::sim
-
 namespace sotto::testing {
-
-class SimLog;
 
 struct SimOptions {
   uint32_t nodes = 5;
@@ -187,9 +181,7 @@ class SimCluster {
   bool broken() const;
 
  private:
-  friend SimLog& LogOf(SimCluster& sim);                // for Chaos
-  friend sim::Network& NetworkOf(SimCluster& cluster);  // for sotto's own tests
-
+  friend class SimClusterInternals;
   class Impl;
   std::unique_ptr<Impl> impl_;
 };

@@ -31,8 +31,6 @@ struct StateUpdate {
   std::vector<std::string> withdraw{};  // instance ids
   // Apply the update only if the document has this version. A member without a document has 0.
   std::optional<uint64_t> if_version{};
-  // For sottod only. It replaces all keys under kVipKeyPrefix, which are never stored on disk.
-  std::optional<StateEntries> vip_candidates{};
 };
 
 // Returns the document after the update. It ignores `if_version`.

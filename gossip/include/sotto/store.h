@@ -13,7 +13,7 @@
 
 namespace sotto {
 
-// Where they lie. `key` is read under the rules for secrets (file_rules.h).
+// The paths of one node's files. `key` is refused if other users could read or replace it.
 struct NodeFiles {
   std::string ca{};     // PEM: who may sign certificates
   std::string cert{};   // PEM: this node's
@@ -22,9 +22,9 @@ struct NodeFiles {
   std::string store{};  // URL of the database that holds the cluster's key: "sqlite:/…"
   // Where the password of a database server's user lies: "file:/…", "credential:NAME", "env:NAME".
   std::string store_password{};
-  std::string state{};  // folder of the boot number; made if it is missing (state_folder.h)
-  // What wraps the key in the store: "file:/…" or another source of kek_source.h; empty: nothing,
-  // and a wrapped key is refused. A variable is taken out of the environment.
+  std::string state{};  // folder of the boot number; made if it is missing
+  // The source of the key that encrypts the stored cluster key, as sottod's encryption.kek. Empty:
+  // none, and an encrypted key is refused. A variable is removed from the environment.
   std::string kek{};
   // The key changes by schedule, led by the member of the lowest name: as sottod's
   // rotation.interval (0: never) and rotation.retire_after.
@@ -34,8 +34,8 @@ struct NodeFiles {
   // `name` in the options.
   std::string members{};
 
-  // As `sotto config init` and the README lay out one node's folder: pki/ca.crt, pki/node.crt,
-  // pki/node.key, state/sotto.db, state/.
+  // The paths below `folder`: `ca` is pki/ca.crt, `cert` is pki/node.crt, `key` is pki/node.key,
+  // `store` is the SQLite file state/sotto.db, and `state` is state/.
   static NodeFiles In(const std::string& folder);
 };
 
@@ -46,9 +46,8 @@ struct NodeFiles {
 // courier by that. The options hold the lock of the state folder until the node that they start is
 // gone, so one folder never serves two nodes at a time. After an error the options are as they
 // were.
-//   Codes of ReadPlainFile and ReadSecretFile, of the certificate (CERT_UNREADABLE,
-//   CERT_NO_IDENTITY), of KekLoader, LocalKeyring, LoadClusterKey and NodeState; the message begins
-//   with the field.
+// Errors: those of reading a file, the certificate (CERT_UNREADABLE, CERT_NO_IDENTITY), the KEK,
+// the database or the state directory. The message begins with the field.
 absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options);
 
 }  // namespace sotto

@@ -6,6 +6,7 @@
 
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_context.h"
+#include "gossip/state/vip_candidates.h"
 #include "sotto/coded_error.h"
 #include "sotto/service.h"
 
@@ -55,6 +56,13 @@ absl::StatusOr<uint64_t> StateWriter::Update(const StateUpdate& update) {
   return persist_ && changes_keys ? PersistAndCommit(update) : Commit(update);
 }
 
+absl::Status StateWriter::SetVipCandidates(const StateEntries& candidates) {
+  const std::lock_guard lock(commit_mutex_);
+  const StateDocument current = Current();
+  SOTTO_ASSIGN_OR_RETURN(StateEntries entries, WithVipCandidates(*current.entries, candidates));
+  return Publish(current, std::move(entries)).status();
+}
+
 StateDocument StateWriter::Current() const {
   const std::lock_guard turn(context_.lock());
   StateDocument document = context_.protocol().own_state();
@@ -68,6 +76,10 @@ absl::StatusOr<uint64_t> StateWriter::Commit(const StateUpdate& update) {
   SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, current.version));
   SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(*current.entries, update));
   SOTTO_RETURN_IF_ERROR(CheckNewOffers(context_, current, update));
+  return Publish(current, std::move(entries));
+}
+
+absl::StatusOr<uint64_t> StateWriter::Publish(const StateDocument& current, StateEntries entries) {
   if (entries == *current.entries) return current.version;
   auto shared = std::make_shared<const StateEntries>(std::move(entries));
   const std::lock_guard turn(context_.lock());

@@ -31,10 +31,13 @@ class StateWriter {
   StateWriter(NodeContext& context, std::function<absl::Status(const StateEntries&)> persist);
 
   absl::StatusOr<uint64_t> Update(const StateUpdate& update);
+  absl::Status SetVipCandidates(const StateEntries& candidates);
 
  private:
   StateDocument Current() const;
   absl::StatusOr<uint64_t> Commit(const StateUpdate& update);
+  // The caller holds commit_mutex_.
+  absl::StatusOr<uint64_t> Publish(const StateDocument& current, StateEntries entries);
   absl::StatusOr<uint64_t> PersistAndCommit(StateUpdate update);
 
   NodeContext& context_;

@@ -35,7 +35,7 @@ class Dialer {
   // The application's TCP ping.
   void Ping(const Statement& alive,
             std::function<void(std::optional<Duration> rtt, const std::string& tls_group)> done);
-  // As Node::CheckRevocation.
+  // As NodeInternals::CheckRevocation.
   void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses);
   // Adds the certificates to the cache.
   void FetchCertificates(const Statement& alive, std::vector<Hash256> hashes,

@@ -4,6 +4,7 @@
 #include <boost/json/serializer.hpp>
 #include <string_view>
 
+#include "crypto/concat_secret.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
 

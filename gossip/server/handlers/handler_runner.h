@@ -73,7 +73,7 @@ class HandlerRunner {
   void Load(const std::string& state_dir, bool is_new_host);
   // Stores changes in the background, and retries a failed write. Call it every few seconds.
   void Tick();
-  // As NodeOptions::on_join_history.
+  // As InternalNodeOptions::on_join_history.
   void OnJoinHistory(std::span<const Hash256> ids);
 
   // `what` is the event's word as the log has it, "member_died"; `member` is the row it is about,

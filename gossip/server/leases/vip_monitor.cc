@@ -16,6 +16,7 @@
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_driver.h"
+#include "gossip/node/node_internals.h"
 #include "gossip/protocol/reply_wait.h"
 #include "gossip/server/leases/lease_routes.h"
 #include "gossip/server/leases/vip_conflicts.h"
@@ -211,10 +212,10 @@ void VipMonitor::PublishIfChanged(const StateEntries& records) {
   const bool is_posted = publisher_.Post([this] {
     is_publication_queued_ = false;
     StateEntries latest = OwnRecords();
-    if (!node_.UpdateState({.vip_candidates = latest}).ok()) {
+    if (!NodeInternals(node_).SetVipCandidates(latest).ok()) {
       // The document is full. An outdated record would promise a standby that does not exist.
       latest.clear();
-      if (!node_.UpdateState({.vip_candidates = latest}).ok()) return;
+      if (!NodeInternals(node_).SetVipCandidates(latest).ok()) return;
     }
     const std::lock_guard lock(mutex_);
     published_ = std::move(latest);

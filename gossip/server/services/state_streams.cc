@@ -11,6 +11,7 @@
 #include "gossip/server/admin/json_parts.h"
 #include "gossip/server/api/json_text.h"
 #include "gossip/server/services/service_json.h"
+#include "gossip/state/cluster_state_internals.h"
 #include "gossip/state/service_index.h"
 
 namespace sotto {
@@ -60,7 +61,9 @@ class InstanceStream final : public HttpStream {
     const ClusterStateRef now = node_.State();
     if (!now->ready() || now == seen_) return "";
     const ClusterStateRef before = std::exchange(seen_, now);
-    if (before != nullptr && !SelectsAnyOf(now->ServicesChangedSince(*before))) return "";
+    if (before != nullptr && !SelectsAnyOf(ClusterStateInternals::ChangedServices(*before, *now))) {
+      return "";
+    }
     auto instances = ListInstances(*now, request_);
     if (!instances.ok() || sent_ == *instances) return "";
     const std::vector<api::Instance> list = ToApi(*instances);

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "gossip/node/leave_status.h"
+#include "gossip/node/node_internals.h"
 #include "tests/gossip/node_fixture.h"
 
 namespace sotto {
@@ -89,7 +90,7 @@ TEST_F(NodeLeaveTest, APublisherThatReachedNoSeedLeavesAndFails) {
 TEST_F(NodeLeaveTest, AnEvictedPublisherSucceeds) {
   const auto job = Start(WithoutItsSeed());
   ASSERT_TRUE(job->topics().Publish("t", "x", {}).ok());
-  job->SetEvicted(true);
+  NodeInternals(*job).SetEvicted(true);
   EXPECT_EQ(absl::OkStatus(), job->Leave(seconds(20)));
 }
 

@@ -14,6 +14,7 @@
 
 #include "crypto/frame/frame_codec.h"
 #include "crypto/pki/limited_groups.h"
+#include "gossip/node/node_internals.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/in_child.h"
 
@@ -296,14 +297,14 @@ TEST_F(NodeTopicsTest, AnEvictedNodeRefusesCallsUntilItIsAcceptedAgain) {
   Topics& topics = a_->topics();
   const auto subscription = topics.Subscribe("t", nullptr).value();
   ASSERT_EQ(TopicItem::kReady, subscription->Take(seconds(20)).value().items.at(0).kind);
-  a_->SetEvicted(true);
+  NodeInternals(*a_).SetEvicted(true);
   EXPECT_EQ(GapReason::kNotMember, subscription->Take({}).value().items.at(0).reason);
   for (const absl::Status& status :
        {subscription->Take(seconds(20)).status(), topics.Publish("t", "x", {}), topics.Flush({}),
         a_->SendEvent("e", "")}) {
     EXPECT_EQ("EVICTED", ErrorCode(status));
   }
-  a_->SetEvicted(false);
+  NodeInternals(*a_).SetEvicted(false);
   EXPECT_EQ(TopicItem::kGap, subscription->Take({}).value().items.back().kind);
   EXPECT_TRUE(topics.Publish("t", "x", {}).ok());
   EXPECT_EQ("x", subscription->Take({}).value().items.at(0).payload);

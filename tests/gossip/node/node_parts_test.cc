@@ -24,6 +24,7 @@
 #include "gossip/node/node_core.h"
 #include "gossip/node/node_reporter.h"
 #include "gossip/node/record_writer.h"
+#include "gossip/node/roster_minority.h"
 #include "gossip/node/rtt_estimator.h"
 #include "gossip/node/trust_manager.h"
 #include "gossip/node/view_publisher.h"
@@ -146,7 +147,7 @@ class NodePartTest : public NodeTest {
  protected:
   void SetUp() override {
     NodeTest::SetUp();
-    options_ = Options("self");
+    options_ = {Options("self")};
     options_.seed = 1;
     identity_ = ProcessIdentity::Create(kCluster, "self").value();
     context_.emplace(
@@ -165,7 +166,7 @@ class NodePartTest : public NodeTest {
 
   boost::asio::io_context io_;
   std::shared_ptr<void> owner_ = std::make_shared<int>();
-  NodeOptions options_;
+  InternalNodeOptions options_;
   ProcessIdentityRef identity_;
   std::optional<NodeContext> context_;
   std::optional<ViewPublisher> views_;
@@ -299,7 +300,7 @@ TEST_F(NodePartTest, TheRostersMinorityChangesTheViewButNotTheProtocol) {
   const auto queue = views_->Watch(DescribeItemsTo(&words), {});
   for (int i = 0; i < 2; ++i) views_->SetRosterMinority(true);
   EXPECT_TRUE(views_->View()->standing.minority);
-  EXPECT_FALSE(views_->View()->IsProtocolMinority());
+  EXPECT_FALSE(IsProtocolMinority(*views_->View()));
   EXPECT_FALSE(context_->protocol().standing().minority);
   views_->SetRosterMinority(false);
   EXPECT_FALSE(views_->View()->standing.minority);
@@ -527,7 +528,7 @@ TEST_F(NodePartTest, CoroutinesKeepThePartsAliveAfterNodeCoreAndThenReleaseThem)
   const auto other = Start(Options("other"));
   NodeOptions options = Options("short-lived");
   options.join = {Address(*other)};
-  auto core = NodeCore::Create(options, io_, std::make_shared<CallbackRunner>(io_)).value();
+  auto core = NodeCore::Create({options}, io_, std::make_shared<CallbackRunner>(io_)).value();
   const std::weak_ptr<const SessionParts> parts = core->parts().sessions.Hold();
   const std::weak_ptr<NodeCore> weak_core = core;
   core->Begin();  // spawns the accept loop and a sync, which have not run yet

@@ -29,7 +29,7 @@ class SyncSession : public NodeTest {
   std::shared_ptr<NodeCore> AddHost(const std::string& name) { return AddHost(Options(name)); }
   std::shared_ptr<NodeCore> AddHost(const NodeOptions& options) {
     const auto host = hosts_.emplace_back(
-        NodeCore::Create(options, io_, std::make_shared<CallbackRunner>(io_)).value());
+        NodeCore::Create({options}, io_, std::make_shared<CallbackRunner>(io_)).value());
     asio::post(host->parts().context.executor(), [host] { host->Begin(); });
     return host;
   }

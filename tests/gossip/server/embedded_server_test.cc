@@ -23,7 +23,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/agent_admin.h"
+#include "gossip/agent/agent_internals.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/node/roster_minority.h"
 #include "gossip/server/advice.h"
 #include "gossip/server/config/http_bind.h"
 #include "gossip/server/http/http_listener.h"
@@ -298,7 +300,7 @@ TEST_F(EmbeddedServer, ARestartKeepsTheMinority) {
   // The roster now lists the peers as dead, so the node does not wait for them.
   SOTTO_ASSERT_OK(Start());
   EXPECT_TRUE(node().View()->standing.minority);
-  EXPECT_FALSE(node().View()->IsProtocolMinority());
+  EXPECT_FALSE(IsProtocolMinority(*node().View()));
   EXPECT_THAT(Get("/v1/status"), HasSubstr("2 of the 3 known members as dead"));
 
   SOTTO_ASSERT_OK(lab_->Start(1));
@@ -783,7 +785,7 @@ TEST_F(RestoredDatabase, APlainNodeAcceptsADumpWithoutTheKeyTable) {
   Dump();
   SOTTO_ASSERT_OK(Start());
   const std::string restored = Key();
-  const AgentConfig config = server_->agent().admin().config();
+  const AgentConfig config = AgentInternals::AdminOf(server_->agent()).config();
   const std::string consent = restored + "-replaces-" + RotateAndRestore();
   NodeFiles files;
   files.ca = config.tls.ca;

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "gossip/node/node_internals.h"
 #include "gossip/server/admin/admin_socket.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/temp_dir.h"
@@ -62,7 +63,7 @@ TEST_F(TopicRoutesTest, AnEvictionEndsTheStreamAfterAGap) {
   Serve({});
   UnixHttp subscriber(path_), publisher(path_);
   ASSERT_TRUE(Subscribe(subscriber));
-  node_->SetEvicted(true);
+  NodeInternals(*node_).SetEvicted(true);
   EXPECT_TRUE(subscriber.WaitFor("gap * not_member\n"));
   EXPECT_TRUE(subscriber.WaitForEnd());
   for (const HttpReply& reply :

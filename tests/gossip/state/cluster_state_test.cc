@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "gossip/state/cluster_state_internals.h"
 #include "gossip/state/placement.h"
 #include "gossip/state/state_board.h"
 #include "sotto/endpoint_text.h"
@@ -229,20 +230,23 @@ TEST(ClusterStateTest, OnlyTheServiceOfAChangedInstanceCountsAsChanged) {
   Service db{.name = "DB", .port = 5432};
   const ClusterStateRef both = With(*WebOn(2), "m0", {.offer = {Web(), db}});
   const auto changed_by = [&both](const StateUpdate& update) {
-    return With(*both, "m0", update)->ServicesChangedSince(*both);
+    return ClusterStateInternals::ChangedServices(*both, *With(*both, "m0", update));
   };
-  EXPECT_EQ(both->ServicesChangedSince(ClusterState()), (Names{"db", "web"}));
+  EXPECT_EQ(ClusterStateInternals::ChangedServices(ClusterState(), *both), (Names{"db", "web"}));
   EXPECT_EQ(changed_by({.set = {{"k", "v"}}, .offer = {Web(), db}}), Names{});
   EXPECT_EQ(changed_by({.offer = {Web()}}), Names{"db"});
   EXPECT_EQ(changed_by({.offer = {Web(), db, {.name = "api", .port = 1}}}), Names{"api"});
   db.status = ServiceStatus::kDraining;
   EXPECT_EQ(changed_by({.offer = {Web(), db}}), Names{"db"});
-  EXPECT_EQ(both->With({{"m1", {.member = "m1"}}}, true)->ServicesChangedSince(*both),
-            Names{"web"});
+  EXPECT_EQ(
+      ClusterStateInternals::ChangedServices(*both, *both->With({{"m1", {.member = "m1"}}}, true)),
+      Names{"web"});
 
   // A draining instance is equal in a hidden document, but kLiving omits it.
   const ClusterStateRef shown = With(*both, "m2", {.offer = {db}});
-  EXPECT_EQ(With(*shown, "m2", {.offer = {db}}, false)->ServicesChangedSince(*shown), Names{"db"});
+  EXPECT_EQ(
+      ClusterStateInternals::ChangedServices(*shown, *With(*shown, "m2", {.offer = {db}}, false)),
+      Names{"db"});
 }
 
 TEST(ClusterStateTest, EachProbeResultChangesItsService) {
@@ -253,14 +257,17 @@ TEST(ClusterStateTest, EachProbeResultChangesItsService) {
        {StaleSet{.accepting = {key}}, StaleSet{.fallbacks = {key}}, StaleSet{.unchecked = {key}},
         StaleSet{.unverified = {"db"}}, restored}) {
     const ClusterStateRef probed = state->WithStale(stale);
-    EXPECT_EQ(probed->ServicesChangedSince(*state), Names{"db"});
-    EXPECT_EQ(state->ServicesChangedSince(*probed), Names{"db"});
-    EXPECT_EQ(probed->WithStale(stale)->ServicesChangedSince(*probed), Names{});
+    EXPECT_EQ(ClusterStateInternals::ChangedServices(*state, *probed), Names{"db"});
+    EXPECT_EQ(ClusterStateInternals::ChangedServices(*probed, *state), Names{"db"});
+    EXPECT_EQ(ClusterStateInternals::ChangedServices(*probed, *probed->WithStale(stale)), Names{});
   }
   const ClusterStateRef before = state->WithStale(restored);
-  EXPECT_EQ(With(*before, "m9", {.set = {{"k", "v"}}})->ServicesChangedSince(*before), Names{"db"});
+  EXPECT_EQ(
+      ClusterStateInternals::ChangedServices(*before, *With(*before, "m9", {.set = {{"k", "v"}}})),
+      Names{"db"});
   const ClusterStateRef suspected = WithMember(*state, "a", MemberState::kSuspect);
-  EXPECT_EQ(suspected->WithStale({.known_dead = {"a"}})->ServicesChangedSince(*suspected),
+  EXPECT_EQ(ClusterStateInternals::ChangedServices(*suspected,
+                                                   *suspected->WithStale({.known_dead = {"a"}})),
             Names{"web"});
 }
 
@@ -268,8 +275,8 @@ TEST(ClusterStateTest, OnlyOneLookupIgnoresTheCaseOfAName) {
   const ClusterStateRef state = With(*WebOn(1), "m1", {.offer = {{.name = "WEB", .port = 80}}});
   EXPECT_EQ(MembersOf(*state->Instances("web")), "m0 ");
   EXPECT_EQ(MembersOf(state->Owners("WEB", "key", 2)->owners), "m1 ");
-  EXPECT_EQ(MembersOf(state->InstancesIgnoringCase("Web")), "m1 m0 ");
-  EXPECT_EQ(MembersOf(state->InstancesIgnoringCase("")), "");
+  EXPECT_EQ(MembersOf(ClusterStateInternals::InstancesIgnoringCase(*state, "Web")), "m1 m0 ");
+  EXPECT_EQ(MembersOf(ClusterStateInternals::InstancesIgnoringCase(*state, "")), "");
 }
 
 TEST(ClusterStateTest, ATagLimitsTheOwners) {

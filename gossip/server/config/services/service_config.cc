@@ -8,6 +8,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
 #include "gossip/server/config/schema.h"
+#include "gossip/state/shared_check.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
 #include "store/files/typed_path.h"

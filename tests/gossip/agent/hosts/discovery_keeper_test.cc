@@ -16,6 +16,7 @@
 #include "gossip/agent/paused_loop_internal.h"
 #include "gossip/base/clock.h"
 #include "gossip/node/contacts.h"
+#include "gossip/node/node_internals.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "tests/gossip/node_fixture.h"
@@ -298,7 +299,7 @@ TEST_F(DiscoveryKeeperTest, FlushDeliversToAReplicaThatIsMetLate) {
   NodeOptions options = Options("a");
   options.io = &loop.io();
   auto a = Start(std::move(options));
-  a->ExpectMembersFor(seconds(600));
+  NodeInternals(*a).ExpectMembersFor(seconds(600));
   loop.Release();
   ASSERT_TRUE(Eventually([&] { return a->State()->ready(); }));
   SOTTO_EXPECT_OK(a->topics().Flush({}));  // nothing was published

@@ -10,6 +10,7 @@
 
 #include "gossip/server/config/config.h"
 #include "gossip/server/config/services/service_findings.h"
+#include "gossip/state/shared_check.h"
 #include "sotto/endpoint_text.h"
 #include "tests/support/status_matchers.h"
 
