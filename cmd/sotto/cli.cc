@@ -266,7 +266,7 @@ Complaint UsageOf(const CLI::ParseError& error, const CLI::App& verb) {
   std::string text = error.what();
   const size_t line_end = text.find('\n');
   if (line_end != std::string::npos) text.resize(line_end);
-  if (dynamic_cast<const CLI::RequiredError*>(&error) != nullptr) {
+  if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::RequiredError)) {
     const size_t end = text.find(" is required");
     if (end != std::string::npos) text = "\"" + PathOf(verb) + "\" needs " + text.substr(0, end);
   }

@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 
 #include <filesystem>
+#include <optional>
 #include <system_error>
 #include <utility>
 
@@ -13,7 +14,7 @@
 #include "gossip/server/advice.h"
 #include "gossip/server/config/own_address.h"
 #include "gossip/server/config/replica_settings.h"
-#include "gossip/server/log/stderr_sink.h"
+#include "gossip/server/log/sink_mark.h"
 #include "gossip/server/start_checks.h"
 #include "sotto/coded_error.h"
 #include "store/files/typed_path.h"
@@ -66,9 +67,10 @@ absl::StatusOr<ServerHost> LoadEmbeddedHost(const ServerOptions& options) {
   const std::vector<ConfigFinding> findings = CheckStart(host.loaded, /*check_only=*/false);
   SOTTO_RETURN_IF_ERROR(StatusOfFindings(findings));
   DaemonLog::Options log;
-  // The log then writes by itself, as in sottod, so that log.format and log.file apply.
-  log.may_use_stderr = options.log.target<StderrSink>() != nullptr;
-  if (!log.may_use_stderr) log.sink = options.log;
+  // For StderrLog(), the log writes by itself, as in sottod, so that log.format and log.file apply.
+  std::optional<LogSink> own_sink = SinkMark::CopyIfUnmarked(options.log);
+  log.may_use_stderr = !own_sink.has_value();
+  if (own_sink.has_value()) log.sink = *std::move(own_sink);
   SOTTO_ASSIGN_OR_RETURN(host.log, OpenServerLog(config, findings, std::move(log)));
   if (!config.dns.bind.empty()) host.start_notes.push_back(UnservedNote("dns.bind"));
   if (!config.consul.bind.empty()) host.start_notes.push_back(UnservedNote("consul.bind"));

@@ -134,6 +134,19 @@ class Time(unittest.TestCase):
         three = "  for (int i = 0; i < 3; ++i) use(sotto::A(), node->View()->leader);\n"
         self.assertEqual(messages("cmd/a.cc", three), [])
 
+    def test_the_product_uses_no_rtti(self):
+        for code in ["dynamic_cast<A*>(b);", "std::dynamic_pointer_cast<A>(b);", "typeid(a);",
+                     "std::any a;", "std::any_cast<A>(b);", "std::get_deleter<A>(b);",
+                     "log.target<A>();", "log->template target<A<int>>();", "log.target_type();"]:
+            for room in ("cmd", "crypto", "gossip", "gossip/testing", "store"):
+                self.assertIn("needs RTTI", messages(f"{room}/a.cc", code + "\n")[0])
+            self.assertEqual(messages("tests/a.cc", code + "\n"), [])
+
+    def test_similar_names_are_no_rtti(self):
+        for code in ["std::any_of(a, b, c);", "request.target();", "a.target < b && c > d();",
+                     "static_cast<A*>(b);  // no dynamic_cast"]:
+            self.assertEqual(messages("gossip/a.cc", code + "\n"), [])
+
     def test_words_of_a_comment_are_free(self):
         text = "// steady_clock::now() is not read here\n"
         self.assertEqual(messages("gossip/probe.cc", text), [])

@@ -33,6 +33,13 @@ HEAVY_HEADERS = ("gossip/server/", "cmd/sottod/", "gossip/network/", "gossip/nod
                  "tools/bench/crowd/")
 SQL = ("store/", "tests/", "cmd/sotto/commands/store")
 
+# What needs RTTI, or changes its behaviour without it. An embedder may build with -fno-rtti.
+_RTTI_WORDS = re.compile(
+    r"\b(dynamic_cast|dynamic_pointer_cast|typeid|type_info|type_index|any_cast|make_any"
+    r"|rethrow_if_nested)\b|\b(std|absl|boost)::(any|get_deleter)\b"
+    r"|(\.|->)\s*(template\s+)?(target\s*<[^;&|=]*>\s*\(\s*\)|target_type\b)")
+_PRODUCT = ("cmd/", "crypto/", "gossip/", "store/")
+
 _CORE_WORDS = re.compile(
     r"\b(float|double)\b"
     r"|\bstd::(chrono|thread|jthread|mutex|shared_mutex|random_device|mt19937|mt19937_64|atomic"
@@ -242,6 +249,8 @@ def _sources(path, text):
     if not _under(path, SLEEPS):
         yield from _match_lines(code, r"\bsleep_(for|until)\s*\(|\bu?sleep\s*\(|\bnanosleep\s*\(",
                                 "{}: wait for a condition with a deadline")
+    if _under(path, _PRODUCT):
+        yield from _match_lines(code, _RTTI_WORDS, "{} needs RTTI; sotto must build without it")
     if path.endswith(".h"):
         yield from _match_lines(code, r"^\s*using namespace\b", "{} in a header")
     yield from _match_lines(code, r"\babsl::Mutex\b", "{}: use std::mutex")

@@ -1,12 +1,17 @@
 #include "gossip/server/log/stderr_sink.h"
 
 #include <memory>
+#include <type_traits>
 #include <utility>
 
 #include "gossip/base/fork_watch.h"
 #include "gossip/server/log/log.h"
 
 namespace sotto {
+
+static_assert(sizeof(StderrSink) <= 2 * sizeof(void*) &&
+                  std::is_nothrow_copy_constructible_v<StderrSink>,
+              "SinkMark needs this");
 
 struct StderrSink::Shared {
   ~Shared() {

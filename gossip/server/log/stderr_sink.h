@@ -7,11 +7,12 @@
 
 #include <memory>
 
+#include "gossip/server/log/sink_mark.h"
 #include "sotto/log.h"
 
 namespace sotto {
 
-class StderrSink {
+class StderrSink : public SinkMark {
  public:
   StderrSink();
   void operator()(const LogRecord& record) const;

@@ -110,7 +110,8 @@ class SubscriberPool::Stream final : public HttpStream {
   Stream(std::shared_ptr<SubscriberPool> pool, std::unique_ptr<TopicSubscription> subscription,
          bool names_topics, std::function<void()> wake)
       : pool_(std::move(pool)),
-        subscription_(std::dynamic_pointer_cast<DeliverySubscription>(
+        // A node returns no other kind of subscription.
+        subscription_(std::static_pointer_cast<DeliverySubscription>(
             std::shared_ptr<TopicSubscription>(std::move(subscription)))),
         names_topics_(names_topics),
         wake_(std::move(wake)) {
