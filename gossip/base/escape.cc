@@ -11,6 +11,10 @@
 namespace sotto {
 namespace {
 
+using internal::Character;
+using internal::FirstOf;
+using internal::kStrayByte;
+
 struct Range {
   uint32_t first, last;
 };
@@ -29,29 +33,6 @@ bool IsHidden(uint32_t code) {
   const auto* range = std::find_if(std::begin(kHidden), std::end(kHidden),
                                    [&](const Range& one) { return code <= one.last; });
   return range != std::end(kHidden) && code >= range->first;
-}
-
-constexpr uint32_t kStrayByte = 0xffffffff;
-
-struct Character {
-  uint32_t code = kStrayByte;
-  std::string_view bytes;
-};
-
-// The character at the head of `text`, which is not empty; a byte that begins none stands alone.
-Character FirstOf(std::string_view text) {
-  const auto first = static_cast<unsigned char>(text[0]);
-  if (first < 0x80) return {first, text.substr(0, 1)};
-  char32_t code = 0;
-  char32_t* written = nullptr;
-  const char* read = nullptr;
-  std::mbstate_t state = {};
-  internal::Utf8Converter<char32_t>().in(state, text.data(), text.data() + text.size(), read, &code,
-                                         &code + 1, written);
-  // Before version 14, libstdc++ accepts surrogates.
-  const bool is_surrogate = code >= 0xd800 && code < 0xe000;
-  if (written == &code || is_surrogate) return {kStrayByte, text.substr(0, 1)};
-  return {code, {text.data(), read}};
 }
 
 // Removes and returns the leading bytes below DEL. Most texts have no others.

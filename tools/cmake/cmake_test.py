@@ -34,7 +34,7 @@ install(EXPORT own DESTINATION lib/cmake/own)
 """
 
 # Defines its own libraries. Each has an include directory with the name of its target.
-PARENT_TARGETS = ("Boost::algorithm", "Boost::asio", "Boost::beast", "Boost::json", "Boost::locale",
+PARENT_TARGETS = ("Boost::algorithm", "Boost::asio", "Boost::beast", "Boost::json",
                   "OpenSSL::Crypto", "OpenSSL::SSL", "PostgreSQL::PostgreSQL", "SQLite::SQLite3",
                   "tomlplusplus::tomlplusplus")
 PARENT = f"""\

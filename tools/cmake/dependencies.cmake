@@ -103,7 +103,7 @@ sotto_require(SOTTO_MARIADB_INCLUDE_DIR "MariaDB Connector/C" libmariadb-dev)
 
 if(SOTTO_SERVER OR SOTTO_PROGRAMS)
   if(sotto_parent_boost)
-    sotto_boost_from_parent(sotto_server_boost beast json locale)
+    sotto_boost_from_parent(sotto_server_boost beast json)
   else()
     find_package(Boost 1.81 CONFIG QUIET COMPONENTS json)
     set(sotto_server_boost Boost::json)

@@ -20,7 +20,7 @@ _ABSEIL = [
 ]
 
 # The programs also include Boost.Algorithm, which the registry's Asio depends on.
-_BOOST = ["@boost.asio", "@boost.beast", "@boost.locale"]
+_BOOST = ["@boost.asio", "@boost.beast"]
 
 def sotto_abseil(name, repository = "@abseil-cpp"):
     """The parts of Abseil that sotto includes, for --@sotto//tools/deps:absl."""

@@ -1,12 +1,12 @@
 #include "gossip/server/config/toml_text.h"
 
 #include <algorithm>
-#include <boost/locale/utf.hpp>
-#include <iterator>
+#include <cstdint>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "gossip/base/codecvt_internal.h"
 #include "gossip/base/file_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/unquoted.h"
@@ -14,29 +14,24 @@
 namespace sotto {
 namespace {
 
-namespace utf = boost::locale::utf;
-using CodePoint = utf::code_point;
-
-std::string Encode(CodePoint c) {
-  std::string out;
-  utf::utf_traits<char>::encode(c, std::back_inserter(out));
-  return out;
-}
+using CodePoint = uint32_t;
 
 // What a person can do about a character that stands outside quotes.
-std::string SuspectText(CodePoint c) {
+std::string SuspectText(const internal::Character& character) {
+  const CodePoint c = character.code;
+  const std::string quoted = absl::StrCat("\"", std::string(character.bytes), "\"");
   const bool is_blank = c == 0xa0 || c == 0x1680 || (c >= 0x2000 && c <= 0x200a) || c == 0x202f ||
                         c == 0x205f || c == 0x3000;
-  const std::string code = absl::StrFormat("U+%04X", static_cast<uint32_t>(c));
+  const std::string code = absl::StrFormat("U+%04X", c);
   if (is_blank)
     return absl::StrCat("unsupported whitespace character (", code, "); use a normal space");
   const bool is_quote = (c >= 0x2018 && c <= 0x201f) || c == 0xab || c == 0xbb || c == 0x2039 ||
                         c == 0x203a || c == 0xb4 || c == 0x2032 || c == 0x2033;
-  if (is_quote) return absl::StrCat("\"", Encode(c), "\" is a typographic quote; use \" instead");
+  if (is_quote) return absl::StrCat(quoted, " is a typographic quote; use \" instead");
   const bool is_unseen = c < 0xa0 || (c >= 0x200b && c <= 0x200f) || (c >= 0x2028 && c <= 0x202e) ||
                          (c >= 0x2060 && c <= 0x206f) || c == 0xfeff || c == 0xad;
   if (is_unseen) return absl::StrCat("invisible character (", code, "); delete it");
-  return absl::StrCat("\"", Encode(c), "\" (", code, ") is allowed only in strings and comments");
+  return absl::StrCat(quoted, " (", code, ") is allowed only in strings and comments");
 }
 
 // Follows TOML's quotes and comments, so far as is needed to know which brackets and dots count.
@@ -55,22 +50,22 @@ class Scan {
   enum class In : uint8_t { kCode, kComment, kText, kLongText };
 
   void Step() {
-    const char* start = text_.data() + at_;
-    const char* next = start;
-    const CodePoint c = utf::utf_traits<char>::decode(next, text_.data() + text_.size());
-    if (!utf::is_valid_codepoint(c)) {
+    const internal::Character character = internal::FirstOf(text_.substr(at_));
+    const CodePoint c = character.code;
+    if (c == internal::kStrayByte) {
       return Fail(
           absl::StrFormat("byte 0x%02x is not valid UTF-8; convert the file from its encoding, "
                           "such as Windows-1252, to UTF-8",
-                          static_cast<uint8_t>(*start)));
+                          static_cast<uint8_t>(text_[at_])));
     }
     if (c == 0) return Fail("NUL byte: the file is corrupt or UTF-16; save it as UTF-8");
-    if (c == '\r' && *next != '\n')
+    if (c == '\r' && !text_.substr(at_ + 1).starts_with('\n'))
       Suspect("carriage return without a newline; use LF or CRLF line endings");
-    if (c < 0x20 && c != '\t' && c != '\r' && c != '\n') Suspect(SuspectText(c));
-    size_t width = static_cast<size_t>(next - start);
+    if (c < 0x20 && c != '\t' && c != '\r' && c != '\n') Suspect(SuspectText(character));
+    size_t width = character.bytes.size();
     if (in_ == In::kCode) {
       width = Code(c, width);
+      if (c >= 0x7f) Suspect(SuspectText(character));
     } else if (in_ == In::kText || in_ == In::kLongText) {
       width = Text(c, width);
     }
@@ -104,7 +99,6 @@ class Scan {
     } else if (dots_ >= kTomlDepthMax) {
       Fail(absl::StrCat("the key has more than ", kTomlDepthMax, " dot-separated parts"));
     }
-    if (c >= 0x7f) Suspect(SuspectText(c));
     return width;
   }
 
