@@ -7,17 +7,20 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "crypt.h"  // libxcrypt's Bazel module serves only the quoted form
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/text.h"
 #include "sotto/coded_error.h"
 
+#ifndef SOTTO_NO_CRYPT
+#include "crypt.h"  // libxcrypt's Bazel module serves only the quoted form
+#endif
+
 namespace sotto {
 namespace {
 
-constexpr unsigned long kBcryptCost = 12;
 constexpr int kBcryptCostMin = 4;
 constexpr int kBcryptCostMax = 17;
 constexpr size_t kSaltOffset = 7;  // after "$2b$12$"
@@ -25,8 +28,37 @@ constexpr size_t kPasswordHashBytes = 60;
 constexpr std::string_view kTokenPrefix = "sha256:";
 constexpr size_t kTokenHashDigits = 64;
 
+using Salt = std::array<uint8_t, 16>;
+
 // Compares hashes, so that the timing reveals nothing about either string.
 bool IsSame(std::string_view a, std::string_view b) { return Sha256(a) == Sha256(b); }
+
+// NewBcryptSetting returns the algorithm, the cost and the salt, which start a hash. Bcrypt takes
+// such a setting or a whole hash. Both return an empty string if they fail.
+#ifdef SOTTO_NO_CRYPT
+constexpr bool kHasBcrypt = false;
+
+std::string NewBcryptSetting(const Salt& /*salt*/) { return ""; }
+
+std::string Bcrypt(const std::string& /*password*/, const std::string& /*setting*/) { return ""; }
+#else
+constexpr bool kHasBcrypt = true;
+
+std::string NewBcryptSetting(const Salt& salt) {
+  constexpr unsigned long kBcryptCost = 12;
+  char setting[CRYPT_GENSALT_OUTPUT_SIZE];
+  const char* const made =
+      crypt_gensalt_rn("$2b$", kBcryptCost, reinterpret_cast<const char*>(salt.data()),
+                       static_cast<int>(salt.size()), setting, sizeof setting);
+  return made == nullptr ? "" : made;
+}
+
+std::string Bcrypt(const std::string& password, const std::string& setting) {
+  const auto data = std::make_unique<crypt_data>();
+  const char* const hash = crypt_r(password.c_str(), setting.c_str(), data.get());
+  return hash == nullptr ? "" : hash;
+}
+#endif
 
 }  // namespace
 
@@ -47,33 +79,35 @@ bool IsTokenHash(std::string_view text) {
          text.find_first_not_of("0123456789abcdef", kTokenPrefix.size()) == std::string_view::npos;
 }
 
+absl::Status CheckBcryptIsBuilt() {
+  if (kHasBcrypt) return absl::OkStatus();
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kCryptoFailed,
+                      "passwords need libxcrypt, and this program was built without it. Build it "
+                      "with --@sotto//tools/deps:crypt=LABEL, where LABEL is libxcrypt, or install "
+                      "a release");
+}
+
 absl::StatusOr<std::string> HashPassword(const std::string& password) {
+  SOTTO_RETURN_IF_ERROR(CheckBcryptIsBuilt());
   if (password.empty() || password.size() > kPasswordBytesMax ||
       password.find('\0') != std::string::npos) {
     return CodedError(absl::StatusCode::kInvalidArgument, codes::kPasswordInvalid,
                       absl::StrCat("the password must have 1 to ", kPasswordBytesMax, " bytes"));
   }
-  std::array<uint8_t, 16> salt;
+  Salt salt;
   SOTTO_RETURN_IF_ERROR(FillRandom(salt));
-  char setting[CRYPT_GENSALT_OUTPUT_SIZE];
-  const char* const made =
-      crypt_gensalt_rn("$2b$", kBcryptCost, reinterpret_cast<const char*>(salt.data()),
-                       static_cast<int>(salt.size()), setting, sizeof setting);
-  const auto data = std::make_unique<crypt_data>();
-  const char* const hash =
-      made == nullptr ? nullptr : crypt_r(password.c_str(), setting, data.get());
-  if (hash == nullptr || !IsPasswordHash(hash)) {
+  const std::string setting = NewBcryptSetting(salt);
+  std::string hash = setting.empty() ? "" : Bcrypt(password, setting);
+  if (!IsPasswordHash(hash)) {
     return CodedError(absl::StatusCode::kInternal, codes::kCryptoFailed,
                       "this system's libcrypt does not support bcrypt");
   }
-  return std::string(hash);
+  return hash;
 }
 
 bool CheckPassword(const std::string& password, const std::string& hash) {
-  const auto data = std::make_unique<crypt_data>();
-  const char* const found =
-      crypt_r(password.substr(0, kPasswordBytesMax).c_str(), hash.c_str(), data.get());
-  return found != nullptr && IsSame(found, hash) && password.find('\0') == std::string::npos;
+  const std::string found = Bcrypt(password.substr(0, kPasswordBytesMax), hash);
+  return !found.empty() && IsSame(found, hash) && password.find('\0') == std::string::npos;
 }
 
 bool CheckLogin(const std::string& password, const std::string& hash, int highest_cost) {

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 
 namespace sotto {
@@ -20,6 +21,9 @@ inline constexpr size_t kPasswordBytesMax = 72;
 bool IsPasswordHash(std::string_view text);
 // "sha256:" followed by 64 hex digits.
 bool IsTokenHash(std::string_view text);
+
+// CRYPTO_FAILED in a build without libxcrypt. HashPassword then fails, and no password matches.
+absl::Status CheckBcryptIsBuilt();
 
 // PASSWORD_INVALID: empty, longer than kPasswordBytesMax, or with a NUL.
 absl::StatusOr<std::string> HashPassword(const std::string& password);

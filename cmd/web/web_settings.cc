@@ -126,6 +126,7 @@ absl::Status ReadAccounts(const toml::table& table, const std::string& path, boo
                           std::map<std::string, std::string>* out) {
   for (const auto& [name, value] : table) {
     const std::string where = absl::StrCat(path, ":", value.source().begin.line);
+    if (are_users) SOTTO_RETURN_IF_ERROR(CheckBcryptIsBuilt());
     const auto hash = value.value_exact<std::string>();
     if (!hash || !(are_users ? IsPasswordHash(*hash) : IsTokenHash(*hash))) {
       return Invalid(where,

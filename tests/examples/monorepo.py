@@ -26,7 +26,7 @@ from embedding import Bazel, Failure, make_repository, monorepo_lines, write
 from own_libraries import write_project
 
 LIBRARIES = ("cli11", "gtest", "libabseil", "libboost-devel", "libpq", "libprotobuf", "libsqlite",
-             "libxcrypt", "tomlplusplus")
+             "tomlplusplus")
 # The programs run on this host, whose glibc must not be older than the sysroot's.
 COMPILER = ("gxx", "sysroot_linux-64=2.34")
 
@@ -143,6 +143,12 @@ def expect_postgresql_but_no_mysql(cli: str) -> None:
                 raise Failure(f"for {url}, the CLI does not print {expected}:\n{output}")
 
 
+def expect_tokens_but_no_passwords(cli: str) -> None:
+    for option, expected in (("--token", "sha256:"), ("--generate", "--@sotto//tools/deps:crypt=")):
+        if expected not in (output := output_of(cli, "mkpasswd", option, "alice")):
+            raise Failure(f"mkpasswd {option} does not print {expected}:\n{output}")
+
+
 def check(work: str, boringssl: str) -> None:
     conda.install(f"{work}/compiler", *COMPILER)
     conda.install(f"{work}/libraries", *LIBRARIES, "libboost-devel=1.90", "openssl=3")
@@ -161,6 +167,7 @@ def check(work: str, boringssl: str) -> None:
         raise Failure(f"the team's code did not work:\n{output}")
     [cli] = pathlib.Path(built).glob("external/*/cmd/sotto/sotto")
     expect_postgresql_but_no_mysql(str(cli))
+    expect_tokens_but_no_passwords(str(cli))
 
 
 def main() -> int:

@@ -93,8 +93,7 @@ class Modules:
                                         defines=["BOOST_BEAST_SEPARATE_COMPILATION"]), "boost.asio")
         linkopts = self.linkopts("boost_json", "boost_container")
         self.add("boost.json", library("boost.json", deps=["@boost"], linkopts=linkopts), "boost")
-        for name in ("boost.algorithm", "boost.locale"):
-            self.add(name, library(name, deps=["@boost"]), "boost")
+        self.add("boost.algorithm", library("boost.algorithm", deps=["@boost"]), "boost")
 
     def add_protobuf(self) -> None:
         self.link("bin/protoc", "protobuf/protoc")
@@ -121,9 +120,6 @@ class Modules:
     def add_those_of_sotto_registry(self) -> None:
         """The other modules that tools/registry names, and GoogleTest."""
         self.add_c_library("cli11", "cli11", "CLI")
-        # The real module also has no include directory.
-        self.link("include/crypt.h", "libxcrypt/crypt.h")
-        self.add("libxcrypt", library("libxcrypt", linkopts=self.linkopts("crypt")))
         # sotto_registry uses only these files, and no target.
         self.link("include/libpq-fe.h", "postgres/src/interfaces/libpq/libpq-fe.h")
         self.link("include/postgres_ext.h", "postgres/src/include/postgres_ext.h")

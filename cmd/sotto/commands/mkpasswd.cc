@@ -75,6 +75,7 @@ absl::StatusOr<std::string> ReadPipedPassword(std::istream& in) {
 
 // Prompts twice on a terminal. Otherwise reads the first line of the input.
 absl::StatusOr<std::string> AskPassword(Context& context, const std::string& name) {
+  SOTTO_RETURN_IF_ERROR(CheckBcryptIsBuilt());
   if (!context.streams().in_is_terminal) return ReadPipedPassword(context.in());
   std::string password;
   std::string again;
