@@ -23,6 +23,8 @@ _WARNINGS = [
 _EMBEDDED = [
     # That project has another compiler and other headers. It cannot fix their warnings in sotto.
     "-w",
+    # That project may forbid exceptions, but sotto catches those of its libraries.
+    "-fexceptions",
     # sotto's coroutines need this even where //tools/deps:asio sets no definitions. It changes no
     # layout, and each frame is freed by the code that allocated it, so other code may lack it.
     "-DBOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING",

@@ -39,7 +39,7 @@ def sotto_proto_library(name, srcs):
         name = name,
         srcs = [name + ".cc"],
         hdrs = headers,
-        copts = [] if root == "." else ["-w"],  # see copts.bzl
+        copts = [] if root == "." else ["-w", "-fexceptions"],  # see copts.bzl
         linkstatic = True,  # see library.bzl
         deps = ["//tools/deps:protobuf"],
     )

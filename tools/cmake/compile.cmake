@@ -54,7 +54,7 @@ function(sotto_compile target)
   # -iquote comes before an enclosing project's include paths, which may have a "store/" too.
   target_compile_options(${target} PRIVATE
     "-iquote${PROJECT_SOURCE_DIR}" "-iquote${PROJECT_SOURCE_DIR}/gossip/include"
-    "-iquote${sotto_generated}" -fexceptions -frtti
+    "-iquote${sotto_generated}" -fexceptions
     -ffunction-sections -fstack-protector-strong ${sotto_flags_${SOTTO_CONFIG}})
   target_compile_definitions(${target} PRIVATE _GLIBCXX_ASSERTIONS)
   if(NOT PROJECT_IS_TOP_LEVEL)
