@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "gossip/protocol/bus/frames.h"
 #include "gossip/protocol/lease/machine.h"
 #include "gossip/protocol/permissions.h"
 #include "gossip/state/vip_candidates.h"
