@@ -1,6 +1,5 @@
 #include "gossip/node/app_messaging.h"
 
-#include <atomic>
 #include <boost/asio/steady_timer.hpp>
 #include <optional>
 #include <utility>
@@ -19,8 +18,6 @@ namespace sotto {
 namespace {
 
 constexpr size_t kPendingPingsMax = 64;
-// Like a socket buffer, a full queue drops further datagrams.
-constexpr int kWaitingDatagramsMax = 1'024;
 
 absl::Status DatagramStatus(const SayResult& result, size_t bytes) {
   switch (result.verdict) {
@@ -53,12 +50,6 @@ StatementRef AliveOf(const Protocol& protocol, const MemberInfo& member) {
 
 }  // namespace
 
-// Shared with the queued datagrams, which keep the callback alive.
-struct AppMessaging::DatagramReceiver {
-  const std::function<void(const ReceivedMessage&)> callback;  // may be null
-  std::atomic<int> waiting{0};
-};
-
 struct AppMessaging::PendingPing {
   boost::asio::steady_timer timer;
   PingCallback done;  // null once it has been called
@@ -72,7 +63,7 @@ AppMessaging::AppMessaging(NodeContext& context, Dialer& dialer, BusStreams& bus
     : context_(context),
       dialer_(dialer),
       bus_(bus),
-      datagrams_(new DatagramReceiver{options.on_datagram}),
+      datagrams_(context.runner(), options.on_datagram),
       on_lease_datagram_(options.on_lease_datagram) {}
 
 AppMessaging::~AppMessaging() = default;
@@ -119,16 +110,7 @@ absl::Status AppMessaging::SendDatagram(std::string_view member, std::string_vie
 }
 
 void AppMessaging::Perform(const DeliverDatagram& action) {
-  if (!datagrams_->callback || datagrams_->waiting >= kWaitingDatagramsMax) {
-    ++context_.stats().datagrams_dropped;
-    return;
-  }
-  ++datagrams_->waiting;
-  context_.runner()->PostCall(
-      [receiver = datagrams_, datagram = ReceivedMessage{action.from, action.payload}] {
-        --receiver->waiting;
-        receiver->callback(datagram);
-      });
+  if (!datagrams_.Deliver({action.from, action.payload})) ++context_.stats().datagrams_dropped;
 }
 
 void AppMessaging::SendLeaseDatagram(std::string_view member, std::string payload) {

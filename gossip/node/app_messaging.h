@@ -15,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/node/datagram_inbox.h"
 #include "gossip/node/node_internals.h"
 #include "gossip/protocol/action.h"
 #include "sotto/node.h"
@@ -52,7 +53,6 @@ class AppMessaging {
   void Stop(const absl::Status& status);
 
  private:
-  struct DatagramReceiver;
   struct PendingPing;
 
   // Finishes the ping if it has timed out, or if neither the UDP nor the TCP ping is pending.
@@ -61,7 +61,7 @@ class AppMessaging {
   NodeContext& context_;
   Dialer& dialer_;
   BusStreams& bus_;
-  const std::shared_ptr<DatagramReceiver> datagrams_;
+  DatagramInbox datagrams_;
   const decltype(InternalNodeOptions::on_lease_datagram) on_lease_datagram_;
   std::vector<std::shared_ptr<PendingPing>> pings_;
   // Shared with the queued callbacks.
