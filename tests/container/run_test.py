@@ -518,6 +518,7 @@ class RunTest(unittest.TestCase):
         self.start_single_issuer()
         supervisor = self.processes["a"].pid
         daemon, = self.children(supervisor)
+        self.assert_no_secret(Path(f"/proc/{supervisor}/environ").read_text())
         if os.geteuid() == 0:  # sottod hides its environment from its own user
             self.assert_no_secret(Path(f"/proc/{daemon}/environ").read_text())
         (self.directory / "a/conf.d").mkdir()

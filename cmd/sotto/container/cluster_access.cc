@@ -19,6 +19,7 @@
 #include "gossip/server/config/config.h"
 #include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
+#include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
 
 namespace sotto::cli {
@@ -79,6 +80,17 @@ absl::Status AddPresharedToken(const std::optional<std::string>& secret, JoinRol
 }
 
 }  // namespace
+
+void HideSecretVariables() {
+  for (const char* const name : {kIssuerSecretVariable, kMemberSecretVariable, "SOTTO_TOKEN"}) {
+    const char* const value = std::getenv(name);
+    if (value == nullptr) continue;
+    std::string copy = value;
+    EraseVariable(name);
+    setenv(name, copy.c_str(), 1);
+    WipeText(&copy);
+  }
+}
 
 absl::Status UsageError(const std::string& message, const std::string& fix) {
   return WithLine(

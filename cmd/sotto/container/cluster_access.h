@@ -35,6 +35,9 @@ absl::StatusOr<ClusterAccess> ReadAccess(const AccessFlags& flags);
 // The same, but the result has no tokens. ADDRESS_INVALID.
 absl::StatusOr<ClusterAccess> ReadAccessWithoutSecrets(const AccessFlags& flags);
 
+// Moves the secrets and SOTTO_TOKEN out of /proc/PID/environ. getenv still finds them.
+void HideSecretVariables();
+
 absl::Status UsageError(const std::string& message, const std::string& fix);
 
 }  // namespace sotto::cli

@@ -282,6 +282,7 @@ void AwaitRunningCommand(Context& context, const std::string& directory) {
 }
 
 absl::StatusOr<int> RunNode(Context& context, RunFlags flags) {
+  HideSecretVariables();
   if (!flags.member_allow.empty() && flags.member_allow != MemberRuleOption::kUnlimited) {
     SOTTO_RETURN_IF_ERROR(CheckRuleOption("--member-allow", flags.member_allow));
   }
