@@ -10,10 +10,9 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/hide_tokens.h"
 #include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
@@ -83,31 +82,7 @@ absl::StatusOr<std::string> SocketOfConfig(const std::string& given) {
   return is_set ? result.config.admin.socket : std::string();
 }
 
-// Replaces join tokens and the content of SOTTO_TOKEN, which an error may quote as a bad value.
-std::string WithoutTokens(std::string text) {
-  constexpr size_t kSecretBytesMin = 16;
-  const char* variable = std::getenv("SOTTO_TOKEN");
-  if (variable != nullptr && std::string_view(variable).size() >= kSecretBytesMin) {
-    text = absl::StrReplaceAll(text, {{variable, "[token]"}});
-  }
-  constexpr std::string_view kPrefix = "sotto1-";
-  const std::string lower = absl::AsciiStrToLower(text);
-  std::string shown;
-  size_t done = 0;
-  for (size_t at = lower.find(kPrefix); at != std::string::npos;) {
-    const size_t start = at + kPrefix.size();
-    const size_t end = std::min(
-        lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789", start), text.size());
-    if (end - start >= kSecretBytesMin) {
-      shown.append(text, done, at - done).append("[token]");
-      done = end;
-    }
-    at = lower.find(kPrefix, end);
-  }
-  return shown.append(text, done);
-}
-
-Complaint WithoutTokens(Complaint complaint) {
+Complaint WithHiddenTokens(Complaint complaint) {
   complaint.message = WithoutTokens(complaint.message);
   for (auto& line : complaint.lines) line.second = WithoutTokens(line.second);
   return complaint;
@@ -178,7 +153,7 @@ bool Context::color_out() const { return Color(streams_.out_is_terminal); }
 bool Context::color_err() const { return Color(streams_.err_is_terminal); }
 
 int Context::Fail(const Complaint& complaint) {
-  const Complaint shown = WithSetupAdvice(*this, WithoutTokens(complaint));
+  const Complaint shown = WithSetupAdvice(*this, WithHiddenTokens(complaint));
   const char* word = complaint.exit == kExitRefused ? "refused" : "error";
   std::vector<std::string> message = SplitLines(shown.message);
   if (message.empty()) message.emplace_back("the command failed without an error message");

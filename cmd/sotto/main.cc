@@ -8,6 +8,7 @@
 
 #include "cmd/openssl_config.h"
 #include "cmd/sotto/cli.h"
+#include "cmd/sotto/hide_tokens.h"
 #include "cmd/terminal.h"
 
 namespace {
@@ -23,6 +24,7 @@ int main(int argc, char** argv) {
     for (const int number : {SIGINT, SIGTERM}) std::signal(number, ExitOnSignal);
   }
   const std::vector<std::string> args(argv + (argc > 0 ? 1 : 0), argv + argc);
+  sotto::cli::HideTokensInArguments({argv, argv + argc});
   sotto::cli::Streams streams;
   streams.in = &std::cin;
   streams.out = &std::cout;

@@ -1,7 +1,9 @@
 """What setting up a host stores, and what its errors advise."""
 
 import os
+import pathlib
 import re
+import signal
 import subprocess
 import tomllib
 import unittest
@@ -32,6 +34,20 @@ class Setup(unittest.TestCase):
                                     for host in ("127.0.0.1", "localhost", "0x7f000001")])
         cluster.run("b", "wait", "--healthy", "--timeout", "60s")
         self.assertIn(" 0 warnings", cluster.execute([*cluster.argv("b"), "--check"]).stderr)
+
+    def test_the_process_list_does_not_show_a_token(self):
+        cluster = self.cluster
+        cluster.init("a")
+        token = cluster.invite("a")
+        cluster.send_signal("a", signal.SIGSTOP)  # keeps the command running
+        join = cluster.spawn("join", [BUILT.sotto, "join", token, "--dir", str(cluster.home("b")),
+                                      "--name", "b", "--bind", f"127.0.0.1:{free_port()}",
+                                      "--no-start"])
+        arguments = pathlib.Path(f"/proc/{join.pid}/cmdline")
+        wait_for("the placeholder", lambda: "[token]" in arguments.read_text())
+        self.assertEqual(arguments.read_text().split("\0")[2].strip(), "[token]")
+        cluster.send_signal("a", signal.SIGCONT)
+        self.assertEqual(join.wait(), 0, cluster.log("join"))
 
     def test_a_boot_script_works_with_the_groups_next_token(self):
         cluster = self.cluster
