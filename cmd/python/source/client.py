@@ -148,6 +148,8 @@ class Client:
             connection = self._idle.pop()
         except IndexError:
             connection = _Connection(self._path, timeout)
+        if is_stream:
+            _STREAMS.add(connection)  # before it connects, because another thread may fork
         _retry(lambda: connection.request("POST", target, batch), ("API_BUSY",), timeout)
         count = 0
         if is_mixed:
@@ -289,7 +291,8 @@ class Client:
         given = {name: value for name, value in fields.items() if value is not None}
         return self.call("POST", path, given)["data"]
 
-    def _open(self, method: str, path: str, body: Any, timeout: float) -> _Connection:
+    def _open(self, method: str, path: str, body: Any, timeout: float,
+              is_stream: bool = False) -> _Connection:
         if not isinstance(body, bytes):
             body = b"" if body is None else json.dumps(body).encode()
         connection, target = _Connection(self._path, timeout), quote(path, safe=string.punctuation)
@@ -302,8 +305,7 @@ class Client:
         method, deadline = "GET" if body is None else "POST", math.inf
         while True:
             try:
-                stream = self._open(method, target(), body, SILENCE_S)
-                _STREAMS.add(stream)
+                stream = self._open(method, target(), body, SILENCE_S, is_stream=True)
                 for event in stream.read_events():
                     is_patient, deadline = True, math.inf
                     yield event
