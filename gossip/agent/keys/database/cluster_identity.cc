@@ -166,14 +166,14 @@ ClusterIdentity::ClusterIdentity(const AgentConfig& config, IdentityEvidence evi
 void ClusterIdentity::SetEvidence(IdentityEvidence evidence) {
   if (HoldsPrivateKey(evidence.cert_pem))
     evidence.cert_pem = OnlyCertificates(std::move(evidence.cert_pem));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (evidence.cas != evidence_.cas || evidence.cert_pem != evidence_.cert_pem)
     cas_ = CountedCas(evidence);
   evidence_ = std::move(evidence);
 }
 
 absl::Status ClusterIdentity::Check(SqlTransaction& transaction) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   absl::Status status = Examine(transaction).status();
   is_foreign_ = ErrorCode(status) == codes::kStoreOtherCluster;
   return status;
@@ -202,8 +202,9 @@ absl::StatusOr<ClusterIdentity::Finding> ClusterIdentity::Examine(SqlTransaction
 absl::Status ClusterIdentity::JudgeKeys(SqlTransaction& transaction, const KeyRows& rows,
                                         Finding* found) const {
   const bool has_row = found->row.id() != 0;
-  const bool knows_key = std::ranges::any_of(
-      rows.keys, [this](const KeyRow& key) { return evidence_.keys.contains(key.id); });
+  const bool knows_key =
+      std::ranges::any_of(rows.keys, [this](const KeyRow& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(
+                                         mutex_) { return evidence_.keys.contains(key.id); });
   const bool has_same_ca = CountListedCas(found->row, cas_) > 0;
   if (own_.id == 0 && (knows_key || has_same_ca)) return absl::OkStatus();
   // A known key does not outweigh this, because two clusters can begin with the same bare key.
@@ -212,12 +213,12 @@ absl::Status ClusterIdentity::JudgeKeys(SqlTransaction& transaction, const KeyRo
   }
   if (evidence_.keys.empty()) return absl::OkStatus();
   const bool is_same_database = own_.database == ShortDigest(transaction.where());
-  const auto is_new = [&](const KeyRow& key) {
+  const auto is_new = [&](const KeyRow& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     return is_same_database && key.created_ms >= own_.seen_ms;
   };
   if (knows_key) {
     // The node would have seen the later keys if they had been in this database.
-    const auto is_first_or_unseen = [&](const KeyRow& key) {
+    const auto is_first_or_unseen = [&](const KeyRow& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
       return key.generation == 1 || (!evidence_.keys.contains(key.id) && !is_new(key));
     };
     const bool shares_only_first_key = has_row && is_same_database && rows.newest() > 1 &&
@@ -283,19 +284,20 @@ absl::Status ClusterIdentity::WriteIfAllowed(SqlTransaction& transaction, bool i
 }
 
 absl::Status ClusterIdentity::Record(Database& database, bool is_forced) {
-  std::unique_lock lock(mutex_);
-  const bool is_due = is_row_due_ && std::abs(clock_() - denied_ms_) >= kDeniedPauseMs;
-  lock.unlock();
+  bool is_due = false;
+  {
+    const MutexLock lock(mutex_);
+    is_due = is_row_due_ && std::abs(clock_() - denied_ms_) >= kDeniedPauseMs;
+  }
   if (!is_due && !is_forced) return Save();
   absl::Status status = database.Transact(SqlMode::kWrite, [&](SqlTransaction& transaction) {
     SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());  // it takes mutex_ too
-    const std::lock_guard writing(mutex_);
+    const MutexLock writing(mutex_);
     return WriteIfAllowed(transaction, is_forced);
   });
   if (IsNotAllowed(status)) {
-    lock.lock();
+    const MutexLock lock(mutex_);
     denied_ms_ = clock_();
-    lock.unlock();
   }
   // The node adopts a new id only when it reads the committed row.
   if (status.ok())
@@ -305,12 +307,15 @@ absl::Status ClusterIdentity::Record(Database& database, bool is_forced) {
 }
 
 absl::Status ClusterIdentity::Save() {
-  const std::lock_guard saving(file_mutex_);
-  std::unique_lock lock(mutex_);
-  const Sighting own = own_;
-  // A restart or a command needs the exact time to reach the same verdict.
-  const int64_t age_max_ms = is_foreign_ ? 0 : kSightingAgeMaxMs;
-  lock.unlock();
+  const MutexLock saving(file_mutex_);
+  Sighting own;
+  int64_t age_max_ms = 0;
+  {
+    const MutexLock lock(mutex_);
+    own = own_;
+    // A restart or a command needs the exact time to reach the same verdict.
+    age_max_ms = is_foreign_ ? 0 : kSightingAgeMaxMs;
+  }
   if (own.id == 0 || (own.id == saved_.id && own.database == saved_.database &&
                       std::abs(own.seen_ms - saved_.seen_ms) <= age_max_ms)) {
     return absl::OkStatus();
@@ -336,7 +341,7 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
   SOTTO_ASSIGN_OR_RETURN(const bool has_other_program, HasForeignTables(database));
   std::string row;
   const auto replace = [&](SqlTransaction& transaction) -> absl::Status {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!transaction.may_have_committed()) row.clear();
     const absl::Status verdict = Examine(transaction).status();
     if (ErrorCode(verdict) != codes::kStoreOtherCluster) return verdict;
@@ -388,7 +393,7 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOverCompromised(Database& datab
                                                                  const std::string& actor) {
   // The thief could write the identity, so Examine's verdict must not keep the stolen key.
   const auto replace = [&](SqlTransaction& transaction) -> absl::StatusOr<std::string> {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     SOTTO_RETURN_IF_ERROR(CheckCaReplaced(transaction));
     SOTTO_ASSIGN_OR_RETURN(const bool has_writer, HasRecentWriter(transaction, cluster_, clock_()));
     if (has_writer) {
@@ -413,9 +418,11 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOverCompromised(Database& datab
 absl::StatusOr<FirstKeyPlan> ClusterIdentity::PrepareNewCluster(Database& database,
                                                                 const KeyPolicy& policy,
                                                                 const std::string& actor) {
-  std::unique_lock reading(mutex_);
-  const bool has_used_key = evidence_.generation != 0;
-  reading.unlock();
+  bool has_used_key = false;
+  {
+    const MutexLock lock(mutex_);
+    has_used_key = evidence_.generation != 0;
+  }
   if (has_used_key) {
     // The state directory has been used, so the node would reject a first key as a rollback.
     SOTTO_ASSIGN_OR_RETURN(const std::string row, TakeOver(database, policy, actor));
@@ -424,7 +431,7 @@ absl::StatusOr<FirstKeyPlan> ClusterIdentity::PrepareNewCluster(Database& databa
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(cluster_, 1));
   FirstKeyPlan plan;
   const auto prepare = [&](SqlTransaction& transaction) -> absl::Status {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const absl::StatusOr<Finding> found = Examine(transaction);
     if (!found.ok() && ErrorCode(found.status()) != codes::kStoreOtherCluster)
       return found.status();

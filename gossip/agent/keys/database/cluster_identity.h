@@ -8,13 +8,13 @@
 #define SOTTO_GOSSIP_AGENT_KEYS_DATABASE_CLUSTER_IDENTITY_H_
 
 #include <cstdint>
-#include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "gossip/base/mutex.h"
 #include "sotto/agent_config.h"
 #include "sotto/certificate.h"
 #include "store/tables/first_key.h"
@@ -76,29 +76,35 @@ class ClusterIdentity {
     int64_t seen_ms = 0;
   };
 
-  // These need mutex_.
-  absl::StatusOr<Finding> Examine(SqlTransaction& transaction);
-  absl::Status JudgeKeys(SqlTransaction& transaction, const KeyRows& rows, Finding* found) const;
-  absl::Status CheckSharedRow(SqlTransaction& transaction, const KeyRows& rows) const;
-  absl::Status CheckCaReplaced(SqlTransaction& transaction) const;
-  absl::StatusOr<ClusterKeyRef> DrawReplacement() const;
-  absl::Status WriteIfAllowed(SqlTransaction& transaction, bool is_forced);
-  absl::Status WriteRow(SqlTransaction& transaction, Finding found, uint64_t generation) const;
+  absl::StatusOr<Finding> Examine(SqlTransaction& transaction)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status JudgeKeys(SqlTransaction& transaction, const KeyRows& rows, Finding* found) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckSharedRow(SqlTransaction& transaction, const KeyRows& rows) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckCaReplaced(SqlTransaction& transaction) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::StatusOr<ClusterKeyRef> DrawReplacement() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status WriteIfAllowed(SqlTransaction& transaction, bool is_forced)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status WriteRow(SqlTransaction& transaction, Finding found, uint64_t generation) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   absl::Status Save();
 
   const std::string cluster_, node_, state_dir_;
   const bool is_server_;
   const KeyTable::Clock clock_;
-  std::mutex file_mutex_;  // taken before mutex_; guards saved_
-  Sighting saved_;
-  std::mutex mutex_;  // taken inside a transaction; guards what follows
-  IdentityEvidence evidence_;
-  std::set<uint64_t> cas_;  // as in the row
-  Sighting own_;
-  bool has_seen_own_rows_ = false;                // since this process started
-  bool is_row_due_ = false, is_foreign_ = false;  // by the last Check
-  int64_t denied_ms_ = 0;                         // when the database last refused the write
+  Mutex file_mutex_;
+  Sighting saved_ ABSL_GUARDED_BY(file_mutex_);
+  Mutex mutex_ ABSL_ACQUIRED_AFTER(file_mutex_);  // taken inside a transaction
+  IdentityEvidence evidence_ ABSL_GUARDED_BY(mutex_);
+  std::set<uint64_t> cas_ ABSL_GUARDED_BY(mutex_);  // as in the row
+  Sighting own_ ABSL_GUARDED_BY(mutex_);
+  bool has_seen_own_rows_ ABSL_GUARDED_BY(mutex_) = false;  // since this process started
+  bool is_row_due_ ABSL_GUARDED_BY(mutex_) = false;         // by the last Check
+  bool is_foreign_ ABSL_GUARDED_BY(mutex_) = false;         // by the last Check
+  int64_t denied_ms_ ABSL_GUARDED_BY(mutex_) = 0;  // when the database last refused the write
 };
 
 // For commands that run without a node. The only error is STORE_OTHER_CLUSTER, because the

@@ -9,7 +9,7 @@ namespace sotto {
 
 void EvictedRows::OnRecord(const ClusterRecord& record) {
   const bool had_access = !WithAccess().empty();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::map<std::string, Host> former = std::exchange(hosts_, {});
   const bool is_first = former.empty();
   for (const auto& [name, seen] : ledger_.evicted_rows()) former.try_emplace(name, Host{{}, seen});
@@ -34,7 +34,7 @@ void EvictedRows::OnRecord(const ClusterRecord& record) {
 void EvictedRows::Observe(const KeyRows& rows, const Roster& roster, int64_t now_ms) {
   // A host with access is reported anyway, and it also writes the rows of other evicted hosts.
   if (!WithAccess().empty()) return;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const KeyMember& row : rows.seen_members()) {
     const auto found = hosts_.find(row.name);
     if (found == hosts_.end()) continue;
@@ -56,7 +56,7 @@ void EvictedRows::Observe(const KeyRows& rows, const Roster& roster, int64_t now
 }
 
 std::vector<std::string> EvictedRows::Names() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<std::string> names;
   names.reserve(hosts_.size());
   for (const auto& [name, host] : hosts_) names.push_back(name);
@@ -70,7 +70,7 @@ void EvictedRows::Store() {
 }
 
 std::vector<std::string> EvictedRows::WithAccess() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, host] : hosts_) {
     if (host.removal.has_store_access) names.push_back(name);
@@ -79,7 +79,7 @@ std::vector<std::string> EvictedRows::WithAccess() const {
 }
 
 std::vector<std::string> EvictedRows::Writing(const Roster& roster) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, host] : hosts_) {
     if (host.seen.has_written && !host.removal.has_store_access && IsRevoked(roster.FateOf(name)))

@@ -7,13 +7,13 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "crypto/pki/removal.h"
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/keys/revocation/key_ledger.h"
+#include "gossip/base/mutex.h"
 #include "store/tables/key_rows.h"
 
 namespace sotto {
@@ -42,11 +42,11 @@ class EvictedRows {
     int advances = 0;    // how often in a row that time has risen
   };
 
-  void Store();  // needs mutex_
+  void Store() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   KeyLedger& ledger_;
-  mutable std::mutex mutex_;  // guards hosts_
-  std::map<std::string, Host> hosts_;
+  mutable Mutex mutex_;
+  std::map<std::string, Host> hosts_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -142,7 +142,7 @@ void TableOrders::Decide(const KeyPassingFacts& facts) {
 
 absl::Status TableOrders::Exchange(SqlTransaction& transaction, const KeyRows& rows, bool is_locked,
                                    IfForeign if_foreign) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(const Comparison evictions,
                          LearnEvictions(transaction, DecodeLabels(rows.labels).evictions));
   const bool is_foreign = evictions.foreign != 0;

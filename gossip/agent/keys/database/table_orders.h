@@ -12,7 +12,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <mutex>
 #include <set>
 #include <string>
 
@@ -20,6 +19,7 @@
 #include "gossip/agent/keys/database/access_removals.h"
 #include "gossip/agent/keys/database/key_passing_rule.h"
 #include "gossip/agent/keys/revocation/key_ledger.h"
+#include "gossip/base/mutex.h"
 #include "store/tables/key_table.h"
 
 namespace sotto {
@@ -77,12 +77,15 @@ class TableOrders {
   // Merges the table's leak orders and labels, and writes what the table lacks. Only the write can
   // fail.
   absl::Status ExchangeLabels(SqlTransaction& transaction, const KeyRows& rows,
-                              const Comparison& evictions, bool is_locked, IfForeign if_foreign);
-  absl::StatusOr<Comparison> LearnEvictions(SqlTransaction& transaction, uint64_t digest);
+                              const Comparison& evictions, bool is_locked, IfForeign if_foreign)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::StatusOr<Comparison> LearnEvictions(SqlTransaction& transaction, uint64_t digest)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // EVICTED: the lines evict this node, which then stops using the database.
   absl::Status MergeEvictions(std::string_view lines);
   // Whether the table's orders may be overwritten.
-  absl::StatusOr<bool> MayWrite(uint64_t foreign, IfForeign if_foreign);
+  absl::StatusOr<bool> MayWrite(uint64_t foreign, IfForeign if_foreign)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   AgentEnv& env_;
   const std::string node_;
@@ -92,10 +95,11 @@ class TableOrders {
   AccessRemovals& access_;
   std::atomic<bool> is_table_behind_{false}, may_pass_keys_{false}, has_started_{false};
 
-  std::mutex mutex_;                        // taken inside a transaction; guards what follows
-  KeyLedger::EvictionOrdersRef confirmed_;  // the table was seen to have these lines
-  uint64_t discarded_ = 0;                  // as Comparison::foreign
-  uint64_t settled_ = 0;                    // a hash of both sides when they last agreed
+  Mutex mutex_;  // taken inside a transaction
+  KeyLedger::EvictionOrdersRef confirmed_
+      ABSL_GUARDED_BY(mutex_);                      // the table was seen to have these lines
+  uint64_t discarded_ ABSL_GUARDED_BY(mutex_) = 0;  // as Comparison::foreign
+  uint64_t settled_ ABSL_GUARDED_BY(mutex_) = 0;    // a hash of both sides when they last agreed
 };
 
 }  // namespace sotto

@@ -21,12 +21,12 @@ KeyCacheKeeper::KeyCacheKeeper(KeyCachePlace place, LogSink log, bool allows_pla
     : place_(std::move(place)), log_(std::move(log)), allows_plain_(allows_plain) {}
 
 void KeyCacheKeeper::SetKeks(KekRingRef keks) {
-  const std::lock_guard<std::mutex> lock(mutex_);
+  const MutexLock lock(mutex_);
   keks_ = keks == nullptr && allows_plain_ ? PlainCacheKeks() : std::move(keks);
 }
 
 void KeyCacheKeeper::Note(const NodeKeys& ring) {
-  const std::lock_guard<std::mutex> lock(mutex_);
+  const MutexLock lock(mutex_);
   const KekRingRef keks = keks_ == nullptr && is_withheld_ ? PlainCacheKeks() : keks_;
   if (keks == nullptr || ring.keys.empty()) return;
   // What no table has confirmed is not kept.
@@ -55,19 +55,20 @@ void KeyCacheKeeper::Note(const NodeKeys& ring) {
 }
 
 void KeyCacheKeeper::SetWithheld(bool is_withheld, const NodeKeys& ring) {
-  std::unique_lock<std::mutex> lock(mutex_);
-  if (is_withheld_ && !is_withheld && !allows_plain_) {
-    if (!RemovePlainKeyCache(place_).ok()) return;  // the next step tries again
-    written_.clear();
+  {
+    const MutexLock lock(mutex_);
+    if (is_withheld_ && !is_withheld && !allows_plain_) {
+      if (!RemovePlainKeyCache(place_).ok()) return;  // the next step tries again
+      written_.clear();
+    }
+    is_withheld_ = is_withheld;
   }
-  is_withheld_ = is_withheld;
-  lock.unlock();
   if (is_withheld) Note(ring);
 }
 
 void KeyCacheKeeper::Prune(const NodeKeys& ring, const absl::Status& table_status) {
   if (!allows_plain_) return;
-  const std::lock_guard<std::mutex> lock(mutex_);
+  const MutexLock lock(mutex_);
   const KekRingRef plain = PlainCacheKeks();
   absl::StatusOr<KeyCache> cache = ReadKeyCache(place_, *plain, UnixSeconds());
   if (ErrorCode(table_status) != codes::kEvicted) {

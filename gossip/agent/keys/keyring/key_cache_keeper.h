@@ -7,12 +7,12 @@
 #define SOTTO_GOSSIP_AGENT_KEYS_KEYRING_KEY_CACHE_KEEPER_H_
 
 #include <chrono>
-#include <mutex>
 #include <string>
 
 #include "crypto/kek/kek.h"
 #include "gossip/agent/keys/keyring/key_cache.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
+#include "gossip/base/mutex.h"
 #include "sotto/log.h"
 
 namespace sotto {
@@ -36,12 +36,13 @@ class KeyCacheKeeper {
   const KeyCachePlace place_;
   const LogSink log_;
   const bool allows_plain_;
-  std::mutex mutex_;  // guards what follows, and the file
-  KekRingRef keks_;
-  bool is_withheld_ = false;
-  std::string written_;  // which keys, and their states
-  KekId written_kek_;
-  std::chrono::steady_clock::time_point written_at_;  // zero: not by this process
+  Mutex mutex_;  // also guards the file
+  KekRingRef keks_ ABSL_GUARDED_BY(mutex_);
+  bool is_withheld_ ABSL_GUARDED_BY(mutex_) = false;
+  std::string written_ ABSL_GUARDED_BY(mutex_);  // which keys, and their states
+  KekId written_kek_ ABSL_GUARDED_BY(mutex_);
+  // Zero: not by this process.
+  std::chrono::steady_clock::time_point written_at_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

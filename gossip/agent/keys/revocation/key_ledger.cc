@@ -97,7 +97,7 @@ bool KeyLedger::OnRecord(const ClusterRecord& record) {
     now.lines.insert(record.LineOf(ClusterRecord::kRemovalKind, removal.name));
   }
   if (!now.lines.empty()) now.digest = ShortDigest(absl::StrJoin(RekeyOrders(record), "\n"));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   has_record_ = has_record_ || record.Digest() != ClusterRecord().Digest();
   const bool is_new = now.digest != labels_.evictions;
   if (std::exchange(has_seen_record_, true)) {
@@ -112,14 +112,14 @@ bool KeyLedger::OnRecord(const ClusterRecord& record) {
 }
 
 KeyLedger::EvictionOrdersRef KeyLedger::evictions() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return evictions_;
 }
 
 absl::Status KeyLedger::AddLeak(std::set<std::string> lock_out, int64_t now_ms) {
   SOTTO_ASSIGN_OR_RETURN(const uint64_t random, RandomSeed64());
   std::erase_if(lock_out, [](const std::string& name) { return !IsValidMemberName(name); });
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   consent_ = {labels_.AddLeak(now_ms, random), std::move(lock_out)};
   // Members confirm the destruction with a digest of their marks.
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
@@ -130,13 +130,13 @@ absl::Status KeyLedger::AddLeak(std::set<std::string> lock_out, int64_t now_ms) 
 }
 
 std::optional<std::set<std::string>> KeyLedger::LockOutConsent() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!consent_ || !labels_.OpenLeaks().contains(consent_->leak)) return std::nullopt;
   return consent_->lock_out;
 }
 
 void KeyLedger::CloseLeaks(const std::set<LeakId>& leaks) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (auto& [leak, is_closed] : labels_.leaks) is_closed = is_closed || leaks.contains(leak);
   DropDestroyed();
 }
@@ -144,7 +144,7 @@ void KeyLedger::CloseLeaks(const std::set<LeakId>& leaks) {
 // ---- keys ---------------------------------------------------------------------------------------
 
 KeyMark KeyLedger::Verdict(KeyId id) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return VerdictIn(keyring_->ring(), id);
 }
 
@@ -156,15 +156,19 @@ KeyMark KeyLedger::VerdictIn(const NodeKeys& ring, KeyId id) const {
 // The keys of the ring and the lineage that have this verdict or a worse one.
 std::set<KeyId> KeyLedger::KeysFrom(KeyMark verdict, const LocalKeyring::Snapshot& keys) const {
   std::set<KeyId> ids = KnownKeys(keys.ring, keys.lineage);
-  std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) < verdict; });
+  std::erase_if(ids, [&](KeyId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return VerdictIn(keys.ring, id) < verdict;
+  });
   return ids;
 }
 
 std::set<KeyId> KeyLedger::Leaked() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
   std::set<KeyId> ids = KeysFrom(KeyMark::kLeaked, keys);
-  std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) != KeyMark::kLeaked; });
+  std::erase_if(ids, [&](KeyId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return VerdictIn(keys.ring, id) != KeyMark::kLeaked;
+  });
   // Members that have the key's label still accept it, even if this node does not.
   ids.merge(marks_.With(KeyMark::kLeaked));
   return ids;
@@ -173,23 +177,23 @@ std::set<KeyId> KeyLedger::Leaked() const {
 bool KeyLedger::HasLeak() const { return !labels().OpenLeaks().empty() || !Leaked().empty(); }
 
 KeyLabels KeyLedger::labels() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return labels_;
 }
 
 void KeyLedger::LabelNew(KeyId id) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (labels_.has_orders()) labels_.keys[id] = labels_.FreshLabel();
 }
 
 void KeyLedger::MergeTable(const KeyLabels& labels, std::set<KeyId> ids, int64_t now_ms) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   labels_.Merge(labels, now_ms);
   table_keys_ = std::move(ids);
 }
 
 void KeyLedger::NoteRowKey(KeyId id) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!labels_.has_orders()) return;
   const RowKey now{id, ShortDigest(EncodeLabels(labels_.For({})))};
   if (row_key_ && row_key_->orders == now.orders) {
@@ -204,13 +208,13 @@ void KeyLedger::NoteRowKey(KeyId id) {
 }
 
 void KeyLedger::MarkExposed(KeyId id) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const NodeKeys ring = keyring_->ring();
   if (const NodeKey* key = ring.Find(id)) Raise({id, KeyMark::kExposed, key->number}, ring);
 }
 
 void KeyLedger::Destroy(const std::set<KeyId>& ids) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const NodeKeys ring = keyring_->ring();
   for (const KeyId id : ids) Raise({id, KeyMark::kDestroyed}, ring);
   CloseMarks();
@@ -223,7 +227,9 @@ void KeyLedger::DropDestroyed() {
   ids.insert(table_keys_.begin(), table_keys_.end());
   if (labels_.keys.size() > KeyLabels::kKeysMax) labels_ = labels_.For(ids);
   ids.merge(marks_.With(KeyMark::kDestroyed));
-  std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) != KeyMark::kDestroyed; });
+  std::erase_if(ids, [&](KeyId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return VerdictIn(keys.ring, id) != KeyMark::kDestroyed;
+  });
   if (keyring_->SetDestroyed(std::move(ids))) has_ring_changed_ = true;
 }
 
@@ -259,18 +265,18 @@ bool KeyLedger::CloseMarks() {
 }
 
 KeyMarks KeyLedger::marks() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return marks_;
 }
 
 bool KeyLedger::ApplyToKeyring() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   DropDestroyed();
   return std::exchange(has_ring_changed_, false);
 }
 
 void KeyLedger::Describe(KeyClaim* claim) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
   claim->is_exposed = VerdictIn(keys.ring, claim->sealing_id) != KeyMark::kNone;
   claim->leak_digest = durable_leak_digest_;
@@ -281,7 +287,7 @@ void KeyLedger::Describe(KeyClaim* claim) const {
 // ---- the age of the active key ------------------------------------------------------------------
 
 int64_t KeyLedger::ActiveSince(const KeyRow& active, int64_t now_ms) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   // The row may carry another host's clock, so it counts only for the key found at the start.
   if (!first_active_) {
     first_active_ = active.id;
@@ -296,7 +302,7 @@ int64_t KeyLedger::ActiveSince(const KeyRow& active, int64_t now_ms) {
 }
 
 std::optional<int64_t> KeyLedger::KnownActiveSince(KeyId id) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto since = active_since_.find(id);
   return since == active_since_.end() ? std::nullopt : std::optional(since->second);
 }
@@ -311,29 +317,29 @@ bool KeyLedger::MergeAge(KeyId id, int64_t since_ms) {
 // ---- what this node has seen in the database ----------------------------------------------------
 
 std::map<std::string, int64_t> KeyLedger::shared_rows() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return shared_rows_;
 }
 
 void KeyLedger::SetSharedRows(std::map<std::string, int64_t> reports) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   shared_rows_ = std::move(reports);
 }
 
 std::map<std::string, KeyLedger::EvictedRow> KeyLedger::evicted_rows() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return evicted_rows_;
 }
 
 void KeyLedger::SetEvictedRows(std::map<std::string, EvictedRow> rows) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   evicted_rows_ = std::move(rows);
 }
 
 // ---- between members ----------------------------------------------------------------------------
 
 std::string KeyLedger::ExportLabels() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!labels_.has_orders()) return EncodeLabels({});
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
   std::set<KeyId> ids = {keys.ring.sealing};
@@ -345,7 +351,7 @@ std::string KeyLedger::ExportLabels() const {
 }
 
 bool KeyLedger::MergeLabels(std::string_view labels, int64_t now_ms) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!KeyLabels(labels_).Merge(DecodeLabels(labels), now_ms)) return false;  // nothing to verify
   // Without a KEK, the secret of a former key proves membership, because it obtains the newest key.
   const LabelSecrets secrets = SecretsOf(keyring_->snapshot(), keyring_->policy().keks == nullptr);
@@ -353,8 +359,9 @@ bool KeyLedger::MergeLabels(std::string_view labels, int64_t now_ms) {
 }
 
 absl::Status KeyLedger::Take(std::string_view wrapped, std::string_view labels, int64_t now_ms) {
-  const std::lock_guard lock(mutex_);
-  const absl::Status status = keyring_->Take(wrapped, [&](const ClusterKey& key) -> absl::Status {
+  const MutexLock lock(mutex_);
+  const auto admit = [&](const ClusterKey& key)
+                         ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) -> absl::Status {
     SOTTO_ASSIGN_OR_RETURN(const KekRef secret, HandOverSecret(key));
     // An earlier label may belong to another key with this fingerprint.
     labels_.keys.erase(key.id());
@@ -363,7 +370,8 @@ absl::Status KeyLedger::Take(std::string_view wrapped, std::string_view labels, 
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
                       absl::StrCat("a member offered the key ", ToString(key.id()),
                                    ", which may be older than the last `sotto keys rotate --now`"));
-  });
+  };
+  const absl::Status status = keyring_->Take(wrapped, admit);
   DropDestroyed();
   return status;
 }
@@ -374,13 +382,13 @@ uint64_t KeyLedger::Digest() const {
   for (const KeyId id : lineage.ids()) {
     absl::StrAppend(&text, id.value, " ", lineage.RankOf(id).number, "\n");
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return ShortDigest(text + marks_.Text() + LabelsLine(labels_.For(KnownKeys({}, lineage))));
 }
 
 std::string KeyLedger::Export(uint64_t their_digest, int64_t now_ms) const {
   const bool differs = their_digest != Digest();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
   const NodeKeys& ring = keys.ring;
   std::string text;
@@ -404,7 +412,7 @@ std::string KeyLedger::Export(uint64_t their_digest, int64_t now_ms) const {
 }
 
 bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const NodeKeys ring = keyring_->ring();
   const uint64_t changes = keyring_->lineage_changes();
   bool changed = !std::exchange(has_merged_, true) && !damage_.empty();
@@ -499,6 +507,7 @@ std::optional<KeyId> ReadStoredActiveKey(const std::string& state_dir) {
 }
 
 void KeyLedger::Load() {
+  const MutexLock saving(save_mutex_);
   const std::string& folder = state_->folder();
   NoteDamage(state_->recovered());
   absl::Status lineage;
@@ -511,7 +520,10 @@ void KeyLedger::Load() {
     // A first start writes an empty history, and may crash before it writes the roster.
     had_history_ = !body->empty();
     on_disk_ = *body;
-    for (const std::string& line : Split(*body, '\n')) ParseStored(line);
+    for (const std::string& line : Split(*body, '\n')) {
+      const MutexLock lock(mutex_);
+      ParseStored(line);
+    }
     NoteDamage(lineage);
     return;
   }
@@ -529,11 +541,14 @@ void KeyLedger::Load() {
 void KeyLedger::CheckRecordFile() {
   absl::Status problem;
   const std::string lines = ReadEvicted(state_->folder(), &problem);
-  const bool had_record =
-      has_record_ || StateDirectory(state_->folder()).HasLost(StateFile::kEvicted);
-  if (problem.ok() || (IsMissing(problem) && !had_record)) return;
+  {
+    const MutexLock lock(mutex_);
+    const bool had_record =
+        has_record_ || StateDirectory(state_->folder()).HasLost(StateFile::kEvicted);
+    if (problem.ok() || (IsMissing(problem) && !had_record)) return;
+    has_lost_record_ = true;
+  }
   NoteDamage(problem);
-  has_lost_record_ = true;
   // The damage is on disk before the file looks whole again.
   if (!Save().ok()) return;
   WriteEvicted(state_->folder(), lines.substr(0, lines.rfind('\n') + 1)).IgnoreError();
@@ -598,74 +613,81 @@ std::string KeyLedger::Format() const {
   return text + marks_.Text();
 }
 
-absl::Status KeyLedger::Save() {
-  const std::lock_guard saving(save_mutex_);
-  std::unique_lock lock(mutex_);
-  const std::string text = Format();
-  const KeyMarks marks = marks_;
+KeyLedger::Unsaved KeyLedger::CopyForSave() const {
+  const MutexLock lock(mutex_);
+  // The count is read first, so a change between the two reads is saved again.
   const uint64_t changes = keyring_->lineage_changes();
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
-  const size_t stale = KeysFrom(KeyMark::kLeaked, keys).size();
-  const uint64_t orders_digest = labels_.LeakDigest();
-  lock.unlock();
+  return {.text = Format(),
+          .lineage_changes = changes,
+          .lineage = keys.lineage,
+          .leak_digest = marks_.LeakDigest(),
+          .orders_digest = labels_.LeakDigest(),
+          .stale_keys = KeysFrom(KeyMark::kLeaked, keys).size()};
+}
+
+absl::Status KeyLedger::Save() {
+  const MutexLock saving(save_mutex_);
+  const Unsaved now = CopyForSave();
   absl::Status status;
   if (state_ != nullptr) {
     status = state_->RaiseKeyGenerationTo(keyring_->generation_seen());
     status.Update(state_->AddRemovedKeys(keyring_->removed()));
   }
-  if (state_ != nullptr && changes != lineage_saved_) {
-    std::string secrets = keys.lineage.Format();
+  if (state_ != nullptr && now.lineage_changes != lineage_saved_) {
+    std::string secrets = now.lineage.Format();
     const absl::Status saved = KeyLineage::Save(state_->folder(), secrets);
     WipeText(&secrets);
-    if (saved.ok()) lineage_saved_ = changes;
+    if (saved.ok()) lineage_saved_ = now.lineage_changes;
     status.Update(saved);
   }
-  if (state_ != nullptr && text != on_disk_) {
-    const absl::Status saved = StateDirectory(state_->folder()).Write(StateFile::kKeyHistory, text);
-    if (saved.ok()) on_disk_ = text;
+  if (state_ != nullptr && now.text != on_disk_) {
+    const absl::Status saved =
+        StateDirectory(state_->folder()).Write(StateFile::kKeyHistory, now.text);
+    if (saved.ok()) on_disk_ = now.text;
     status.Update(saved);
   }
   if (!status.ok()) return status;
-  lock.lock();
-  durable_leak_digest_ = marks.LeakDigest();
-  durable_stale_ = stale;
-  durable_orders_digest_ = orders_digest;
+  const MutexLock lock(mutex_);
+  durable_leak_digest_ = now.leak_digest;
+  durable_stale_ = now.stale_keys;
+  durable_orders_digest_ = now.orders_digest;
   return status;
 }
 
 absl::Status KeyLedger::damage() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (damage_.empty()) return absl::OkStatus();
   return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt, damage_);
 }
 
 void KeyLedger::NoteDamage(const absl::Status& problem) {
   const std::string text = absl::StrReplaceAll(problem.message(), {{"\n", " "}});
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (text.empty() || damage_.size() > kDamageBytesMax) return;
   if (damage_.find(text) != std::string::npos) return;
   absl::StrAppend(&damage_, damage_.empty() ? "" : "; ", text);
 }
 
 void KeyLedger::OnCaughtUp(bool is_alone) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   is_damage_stored_ = !is_alone;
   if (has_merged_) damage_.clear();
   if (has_merged_ || is_alone) has_lost_record_ = false;
 }
 
 bool KeyLedger::has_lost_evictions() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return has_lost_evictions_;
 }
 
 bool KeyLedger::has_new_evictions() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return has_new_evictions_;
 }
 
 bool KeyLedger::has_lost_record() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return has_lost_record_;
 }
 

@@ -11,7 +11,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -22,6 +21,7 @@
 #include "gossip/agent/keys/keyring/local_keyring.h"
 #include "gossip/agent/keys/revocation/key_labels.h"
 #include "gossip/agent/keys/revocation/key_marks.h"
+#include "gossip/base/mutex.h"
 #include "sotto/cluster_record.h"
 #include "store/files/node_state.h"
 
@@ -159,53 +159,64 @@ class KeyLedger {
     KeyId id;
     uint64_t orders = 0;  // a hash of the orders that this node knew when it saw the key
   };
+  // What Save writes, and what the node may report once that is on disk.
+  struct Unsaved {
+    std::string text;
+    uint64_t lineage_changes = 0;
+    KeyLineage lineage;
+    uint64_t leak_digest = 0;
+    uint64_t orders_digest = 0;
+    size_t stale_keys = 0;
+  };
 
+  Unsaved CopyForSave() const;
   void Load();
   void CheckRecordFile();
-  void ParseStored(const std::string& line);
-  std::string Format() const;
-  // These need mutex_.
-  KeyMark VerdictIn(const NodeKeys& ring, KeyId id) const;
-  std::set<KeyId> KeysFrom(KeyMark verdict, const LocalKeyring::Snapshot& keys) const;
-  void DropDestroyed();
+  void ParseStored(const std::string& line) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::string Format() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  KeyMark VerdictIn(const NodeKeys& ring, KeyId id) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::set<KeyId> KeysFrom(KeyMark verdict, const LocalKeyring::Snapshot& keys) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void DropDestroyed() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool MergeSecrets(const std::vector<std::vector<std::string>>& keys, std::string_view labels,
-                    int64_t now_ms);
-  bool Raise(KeyMarks::Entry entry, const NodeKeys& ring);
-  bool CloseMarks();
-  bool MergeAge(KeyId id, int64_t since_ms);
+                    int64_t now_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool Raise(KeyMarks::Entry entry, const NodeKeys& ring) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool CloseMarks() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool MergeAge(KeyId id, int64_t since_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   LocalKeyring* const keyring_;
   const std::shared_ptr<NodeState> state_;
   bool had_history_ = false;  // set by the constructor
   std::atomic<bool> has_own_row_{false}, has_other_program_{false};
 
-  mutable std::mutex mutex_;  // guards what follows; taken before the keyring's
-  KeyLabels labels_;
-  EvictionOrdersRef evictions_ = std::make_shared<EvictionOrders>();
-  std::optional<Consent> consent_;
-  std::optional<RowKey> row_key_;
-  std::set<KeyId> table_keys_;
-  KeyMarks marks_;
-  std::map<KeyId, int64_t> active_since_;  // of keys in the ring
-  std::optional<KeyId> first_active_;      // the active key at this start
-  std::map<std::string, EvictedRow> evicted_rows_;
-  std::map<std::string, int64_t> shared_rows_;
-  bool has_seen_record_ = false;
-  bool has_lost_evictions_ = false;
-  bool has_new_evictions_ = false;
-  bool has_record_ = false;  // the file `evicted` must exist
-  std::string damage_;
-  bool is_damage_stored_ = true;
-  bool has_lost_record_ = false;
-  bool has_merged_ = false;
-  bool has_ring_changed_ = false;
-  uint64_t durable_leak_digest_ = 0;
-  uint64_t durable_orders_digest_ = 0;
-  size_t durable_stale_ = 0;
+  mutable Mutex mutex_ ABSL_ACQUIRED_AFTER(save_mutex_);  // taken before the keyring's
+  KeyLabels labels_ ABSL_GUARDED_BY(mutex_);
+  EvictionOrdersRef evictions_ ABSL_GUARDED_BY(mutex_) = std::make_shared<EvictionOrders>();
+  std::optional<Consent> consent_ ABSL_GUARDED_BY(mutex_);
+  std::optional<RowKey> row_key_ ABSL_GUARDED_BY(mutex_);
+  std::set<KeyId> table_keys_ ABSL_GUARDED_BY(mutex_);
+  KeyMarks marks_ ABSL_GUARDED_BY(mutex_);
+  std::map<KeyId, int64_t> active_since_ ABSL_GUARDED_BY(mutex_);  // of keys in the ring
+  std::optional<KeyId> first_active_ ABSL_GUARDED_BY(mutex_);      // the active key at this start
+  std::map<std::string, EvictedRow> evicted_rows_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, int64_t> shared_rows_ ABSL_GUARDED_BY(mutex_);
+  bool has_seen_record_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_lost_evictions_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_new_evictions_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_record_ ABSL_GUARDED_BY(mutex_) = false;  // the file `evicted` must exist
+  std::string damage_ ABSL_GUARDED_BY(mutex_);
+  bool is_damage_stored_ ABSL_GUARDED_BY(mutex_) = true;
+  bool has_lost_record_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_merged_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_ring_changed_ ABSL_GUARDED_BY(mutex_) = false;
+  uint64_t durable_leak_digest_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t durable_orders_digest_ ABSL_GUARDED_BY(mutex_) = 0;
+  size_t durable_stale_ ABSL_GUARDED_BY(mutex_) = 0;
 
-  std::mutex save_mutex_;  // held during Save; guards what follows
-  std::string on_disk_;
-  std::optional<uint64_t> lineage_saved_;  // as LocalKeyring::lineage_changes counts
+  Mutex save_mutex_;  // held during Save
+  std::string on_disk_ ABSL_GUARDED_BY(save_mutex_);
+  // As LocalKeyring::lineage_changes counts.
+  std::optional<uint64_t> lineage_saved_ ABSL_GUARDED_BY(save_mutex_);
 };
 
 }  // namespace sotto

@@ -53,7 +53,7 @@ void KeyThread::Run() {
 }
 
 void KeyThread::NoteProgress() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ++progress_;
   progressed_.notify_all();
 }
@@ -61,13 +61,18 @@ void KeyThread::NoteProgress() {
 bool KeyThread::Await(int64_t timeout_ms, const std::function<bool()>& is_done) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
   while (true) {
-    std::unique_lock lock(mutex_);
-    const uint64_t seen = progress_;
-    lock.unlock();
+    uint64_t seen = 0;
+    {
+      const MutexLock lock(mutex_);
+      seen = progress_;
+    }
     if (is_done()) return true;
-    lock.lock();
+    const MutexLock lock(mutex_);
     if (waker_.stopped()) return false;
-    if (!progressed_.wait_until(lock, deadline, [&] { return progress_ != seen; })) return false;
+    const auto has_progressed = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+      return progress_ != seen;
+    };
+    if (!progressed_.wait_until(mutex_, deadline, has_progressed)) return false;
   }
 }
 

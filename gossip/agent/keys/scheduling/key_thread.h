@@ -7,11 +7,11 @@
 
 #include <condition_variable>
 #include <memory>
-#include <mutex>
 #include <thread>
 
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/base/mutex.h"
 
 namespace sotto {
 
@@ -35,9 +35,9 @@ class KeyThread final : public KeyScheduler {
   std::unique_ptr<Node::Subscription> subscription_;
   std::thread thread_;
 
-  std::mutex mutex_;       // guards progress_
-  uint64_t progress_ = 0;  // counts steps and wake-ups
-  std::condition_variable progressed_;
+  Mutex mutex_;
+  uint64_t progress_ ABSL_GUARDED_BY(mutex_) = 0;  // counts steps and wake-ups
+  std::condition_variable_any progressed_;
 };
 
 }  // namespace sotto
