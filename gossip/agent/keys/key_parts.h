@@ -50,7 +50,7 @@ struct KeyParts {
                       hosts, store, survey}};
   StoreProbe probe{{options, env, scheduler, database, roster, sharing, hosts, survey}};
 
-  // Only the key thread uses these, apart from KeyRowWatch::Refresh.
+  // These have no lock. Their headers mark the calls that need the key thread.
   MemberSampler sampler{{options, env, evicted_rows, sharing, probe}};
   KeyRowWatch row_watch{{options, env, database, keyring, ledger}};
 };

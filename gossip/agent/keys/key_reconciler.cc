@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/agent/hosts/roster_inputs.h"
+#include "gossip/agent/keys/key_invariants.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 #include "store/cluster_key.h"
@@ -65,6 +66,31 @@ absl::Status AdoptSystemsKey(KeyTable& table, const LocalKeyring& keyring,
   return table.With(check_row).Adopt(policy, node);
 }
 
+void CheckOneActiveKey(const KeyParts& parts, const KeyRows& rows) {
+  if (!AreKeyInvariantsObserved() || rows.keys.empty()) return;
+  CheckKeyInvariant({key_invariants::kOneActiveKey,
+                     std::ranges::count(rows.keys, KeyState::kActive, &KeyRow::state) <= 1,
+                     parts.options.node});
+}
+
+void CheckGenerationSaved(const KeyParts& parts) {
+  if (!AreKeyInvariantsObserved() || parts.options.state == nullptr) return;
+  CheckKeyInvariant({key_invariants::kGenerationSaved,
+                     parts.options.state->key_generation() >= parts.keyring.generation_seen(),
+                     parts.options.node});
+}
+
+// The ledger never destroys the key in use, whatever its mark says.
+void CheckDestroyedKeysGone(const KeyParts& parts) {
+  if (!AreKeyInvariantsObserved()) return;
+  const std::shared_ptr<const NodeView> view = parts.env.View();
+  for (const KeyId id : parts.ledger.marks().With(KeyMark::kDestroyed)) {
+    if (id == view->sealing_key) continue;
+    CheckKeyInvariant({key_invariants::kDestroyedKeyGone, std::ranges::count(view->keys, id) == 0,
+                       parts.options.node, ToString(id)});
+  }
+}
+
 }  // namespace
 
 KeyReconciler::KeyReconciler(KeyOptions options, AgentEnv* env, Roster* roster,
@@ -94,59 +120,43 @@ KeyReport KeyReconciler::Report() const {
 // ---- one step -----------------------------------------------------------------------------------
 
 void KeyReconciler::Step() {
+  kKeyThread.Assume();
   const Instant begun = env_.Now();
+  BeginStep();
+  const absl::StatusOr<std::shared_ptr<KeyTable>> opened = parts_.store.Table();
+  KeyTable* const table = opened.ok() ? opened->get() : nullptr;
+  TableRead loaded = opened.ok() ? ReadTable(*table) : TableRead{opened.status()};
+  if (loaded.read) {
+    MaintainRows(&loaded.rows, *table);
+    SwitchKeys(loaded.rows, *table);
+    AdvanceKeyChange(loaded, *table);
+    parts_.store.set_down(false);
+  } else {
+    ContinueWithoutTable(&loaded, table);
+  }
+  SaveState(loaded);
+  FinishStep(loaded, table, begun);
+}
+
+void KeyReconciler::BeginStep() {
   write_status_ = absl::OkStatus();
   UpdateIdentity();
-  refresh_due_ = parts_.ledger.ApplyToKeyring() || refresh_due_;
-  const absl::StatusOr<std::shared_ptr<KeyTable>> table = parts_.store.Table();
-  absl::StatusOr<TableRead> loaded =
-      table.ok() ? absl::StatusOr<TableRead>(ReadTable(**table)) : table.status();
-  absl::Status status = loaded.ok() ? loaded->status : loaded.status();
-  const bool has_rows = loaded.ok() && loaded->read;
-  bool is_read = has_rows;
-  if (has_rows) {
-    Reconcile(&*loaded, **table);
-  } else {
-    parts_.sampler.set_reads_all(false);  // no key can change
-    const bool is_row_alone = IsNotAllowed(status);
-    if (is_row_alone) status = ReadSystemsRowOnly();
-    parts_.keyring.NoteTrouble(status);
-    if (options_.cache != nullptr) options_.cache->Prune(parts_.keyring.ring(), status);
-    is_read = is_row_alone && status.ok();
-    RefreshNode();
-    // The key change after the confirmation needs a row of every member.
-    if (loaded.ok() && ErrorCode(status) == codes::kStoreExposed)
-      Acknowledge(loaded->rows, **table);
-  }
-  parts_.store.set_down(!is_read);
-  if (has_rows || ErrorCode(status) == codes::kStoreOtherCluster) {
-    identity_log_.Report(env_, "identity_not_recorded", RecordIdentity(), LogLevel::kInfo);
-  }
-  // This also stores what the node learned from members while the database was down.
-  absl::Status saved = parts_.ledger.Save();
-  if (options_.cache != nullptr) {
-    const bool is_withheld =
-        !parts_.access.CheckNoneLost().ok() && ErrorCode(status) != codes::kEvicted;
-    options_.cache->SetWithheld(is_withheld, parts_.keyring.ring());
-  }
-  saved.Update(parts_.access.Save());
-  state_log_.Report(env_, "state_not_kept", saved, LogLevel::kWarn);
-  write_status_.Update(saved);
-  if (!write_status_.ok()) parts_.scheduler.Wake(KeyWake::kHint);
-  Publish(status, has_rows ? &loaded->rows : nullptr);
-  parts_.gossip.AnswerHeld();
-  parts_.gossip.SeekMissing();
-  // No member waits for this write.
-  if (has_rows) {
-    provenance_log_.Report(env_, "key_origin_not_stored",
-                           parts_.provenance.Store(loaded->rows, **table), LogLevel::kInfo);
-  }
-  std::vector<HealthNote> row_notes;
-  if (has_rows) row_notes = parts_.row_watch.Observe(loaded->rows);
-  const MutexLock lock(mutex_);
-  if (has_rows) report_.row_notes = std::move(row_notes);
-  report_.read_time = std::chrono::microseconds((env_.Now() - begun).nanos() / 1'000);
+  ApplyLedger(StepPoint::kApplyAtBegin);
 }
+
+bool KeyReconciler::ApplyLedger(StepPoint point, bool is_needed) {
+  order_.Pass(point);
+  const bool has_changed = is_needed && parts_.ledger.ApplyToKeyring();
+  if (has_changed) refresh_due_ = true;
+  return has_changed;
+}
+
+absl::Status KeyReconciler::SaveLedger(StepPoint point, bool is_needed) {
+  order_.Pass(point);
+  return is_needed ? parts_.ledger.Save() : absl::OkStatus();
+}
+
+// ---- reading the table --------------------------------------------------------------------------
 
 // Exchanges the orders with the table, and only then takes its keys.
 TableRead KeyReconciler::LoadKeys(KeyTable& table) {
@@ -158,28 +168,40 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
     loaded.status = rows.status();
     return loaded;
   }
+  CheckOneActiveKey(parts_, *rows);
   parts_.sampler.OnRead(*rows);
   parts_.repair.KeepOwnRow(&*rows, table);
-  if (parts_.orders.is_table_behind()) {
-    ForgetRevoked(*rows, table);
-    // A node that sees a majority knows every CA of the cluster.
-    const IfForeign if_foreign =
-        parts_.hosts.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
-    write_status_.Update(parts_.orders.AttachForOrders(table, if_foreign).RunHook());
-  } else {
-    parts_.evicted_rows.Observe(*rows, parts_.roster, env_.UnixMs());
-  }
-  refresh_due_ = parts_.ledger.ApplyToKeyring() || refresh_due_;
+  UpdateTableOrders(*rows, table);
+  ApplyLedger(StepPoint::kApplyOrders);
   loaded.status = parts_.repair.Check(*rows);
   if (!loaded.status.ok()) {
     loaded.rows = *std::move(rows);
     return loaded;
   }
-  loaded = parts_.keyring.Judge(*std::move(rows));
-  // The key that was in use until now may be one that must be destroyed.
-  if (loaded.ring_changed) parts_.ledger.ApplyToKeyring();
+  loaded = JudgeKeys(*std::move(rows));
+  ApplyLedger(StepPoint::kApplyJudgedKeys, /*is_needed=*/loaded.ring_changed);
   refresh_due_ = refresh_due_ || loaded.ring_changed;
   return loaded;
+}
+
+// The read has given this node the table's orders. This gives the table the orders that it lacks.
+void KeyReconciler::UpdateTableOrders(const KeyRows& rows, KeyTable& table) {
+  using IfForeign = TableOrders::IfForeign;
+  order_.Pass(StepPoint::kReadOrders);
+  if (parts_.orders.is_table_behind()) {
+    ForgetRevoked(rows, table);
+    // A node that sees a majority knows every CA of the cluster.
+    const IfForeign if_foreign =
+        parts_.hosts.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
+    write_status_.Update(parts_.orders.AttachForOrders(table, if_foreign).RunHook());
+  } else {
+    parts_.evicted_rows.Observe(rows, parts_.roster, env_.UnixMs());
+  }
+}
+
+TableRead KeyReconciler::JudgeKeys(KeyRows rows) {
+  order_.Pass(StepPoint::kJudgeKeys);
+  return parts_.keyring.Judge(std::move(rows));
 }
 
 // A member that lacked the eviction may have updated these rows, so they prove no access.
@@ -202,7 +224,9 @@ void KeyReconciler::ForgetRevoked(const KeyRows& rows, KeyTable& table) {
 TableRead KeyReconciler::ReadTable(KeyTable& table) {
   TableRead loaded = LoadKeys(table);
   if (parts_.repair.AwaitsDataLoad(&loaded, table)) return loaded;
-  const auto read_again = [&] { loaded = LoadKeys(table); };
+  const auto read_again = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread) {
+    loaded = LoadKeys(table);
+  };
   if (ErrorCode(loaded.status) == codes::kKeyTableEmpty) {
     loaded.read = false;
     loaded.status = AdoptSystemsKey(table, parts_.keyring, options_.node);
@@ -244,10 +268,12 @@ bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
   const std::vector<NodeKey> taken = parts_.keyring.TakenKeys();
   for (const NodeKey& key : taken) {
     KeyTable::TakeOverParams params{key.key, key.automatic, newest++};
-    params.before_row = [this, &key](const ClusterKey& /*stored*/) {
-      SOTTO_RETURN_IF_ERROR(parts_.keyring.NoteStored(key));
-      return parts_.ledger.Save();
-    };
+    params.before_row = [this, &key](const ClusterKey& /*stored*/)
+                            ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread) {
+                              SOTTO_RETURN_IF_ERROR(parts_.keyring.NoteStored(key));
+                              order_.Pass(StepPoint::kNumberTakenKey);
+                              return SaveLedger(StepPoint::kSaveTakenKey);
+                            };
     status.Update(parts_.orders.Attach(table, TableOrders::IfForeign::kSkip)
                       .TakeOver(parts_.keyring.policy(), params));
   }
@@ -283,6 +309,21 @@ void KeyReconciler::FollowSystemsRow(TableRead* loaded, KeyTable& table) {
   *loaded = LoadKeys(table);
 }
 
+// ---- without the table --------------------------------------------------------------------------
+
+void KeyReconciler::ContinueWithoutTable(TableRead* loaded, KeyTable* table) {
+  parts_.sampler.set_reads_all(false);  // no key can change
+  const bool is_row_alone = IsNotAllowed(loaded->status);
+  if (is_row_alone) loaded->status = ReadSystemsRowOnly();
+  parts_.keyring.NoteTrouble(loaded->status);
+  if (options_.cache != nullptr) options_.cache->Prune(parts_.keyring.ring(), loaded->status);
+  InstallKeys(StepPoint::kInstallWithoutTable);
+  // The key change after the confirmation needs a row of every member.
+  if (table != nullptr && ErrorCode(loaded->status) == codes::kStoreExposed)
+    Acknowledge(loaded->rows, *table);
+  parts_.store.set_down(!is_row_alone || !loaded->status.ok());
+}
+
 // For a database role that may not create sotto's tables. A change of the Systems row is only
 // reported, because no node could tell when all have the new key.
 absl::Status KeyReconciler::ReadSystemsRowOnly() {
@@ -300,8 +341,9 @@ absl::Status KeyReconciler::ReadSystemsRowOnly() {
                    ". The key cannot be changed while the database lacks sotto's own tables"));
 }
 
-void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
-  KeyRows* rows = &loaded->rows;
+// ---- with the table -----------------------------------------------------------------------------
+
+void KeyReconciler::MaintainRows(KeyRows* rows, KeyTable& table) {
   parts_.provenance.Load(*rows, table).IgnoreError();  // the next step tries again
   DropExpiredRows(*rows, table);
   retention_log_.Report(env_, "retention_not_applied", parts_.driver.ApplyRetention(rows, table),
@@ -313,25 +355,38 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   }
   const std::optional<KeyGossip::Sighting> announced = parts_.gossip.reports().announced;
   if (announced && parts_.keyring.DropUnnumbered(announced->id)) refresh_due_ = true;
-  // The node's generation is on disk before it encrypts with a newer key.
-  if (refresh_due_) write_status_.Update(parts_.ledger.Save());
-  // A start rejects a cache that is older than that generation, so the cache also precedes the
-  // switch. A key that is only added must not wait, because the other members wait for it.
-  if (refresh_due_ && options_.cache != nullptr) {
-    const NodeKeys ring = parts_.keyring.ring();
-    if (ring.sealing != env_.View()->sealing_key) options_.cache->Note(ring);
-  }
-  RefreshNode();
+  order_.Pass(StepPoint::kRemoveKeys);
+}
+
+void KeyReconciler::SwitchKeys(const KeyRows& rows, KeyTable& table) {
+  write_status_.Update(SaveLedger(StepPoint::kSaveBeforeSwitch, /*is_needed=*/refresh_due_));
+  CacheBeforeSwitch();
+  // A full disk must not keep the node from following the other members.
+  if (refresh_due_ && write_status_.ok()) CheckGenerationSaved(parts_);
+  InstallKeys(StepPoint::kInstall);
   if (options_.cache != nullptr) options_.cache->Note(parts_.keyring.ring());
-  if (!refresh_due_) Acknowledge(*rows, table);
-  parts_.probe.Step(*rows, table);
-  ReportSharedRow(*rows);
-  const std::optional<RotationPlan> plan = DriveKeyChange(*loaded, table);
-  // The node stops decrypting with a destroyed key before it confirms the destruction.
-  if (parts_.ledger.ApplyToKeyring()) {
-    refresh_due_ = true;
-    RefreshNode();
-  }
+  AcknowledgeInstalled(rows, table);
+}
+
+// A key that is only added must not wait for the cache, because the other members wait for it.
+void KeyReconciler::CacheBeforeSwitch() {
+  order_.Pass(StepPoint::kCacheBeforeSwitch);
+  if (!refresh_due_ || options_.cache == nullptr) return;
+  const NodeKeys ring = parts_.keyring.ring();
+  if (ring.sealing != env_.View()->sealing_key) options_.cache->Note(ring);
+}
+
+void KeyReconciler::AcknowledgeInstalled(const KeyRows& rows, KeyTable& table) {
+  order_.Pass(StepPoint::kAcknowledge);
+  if (!refresh_due_) Acknowledge(rows, table);
+}
+
+void KeyReconciler::AdvanceKeyChange(const TableRead& loaded, KeyTable& table) {
+  parts_.probe.Step(loaded.rows, table);
+  ReportSharedRow(loaded.rows);
+  const std::optional<RotationPlan> plan = DriveKeyChange(loaded, table);
+  if (ApplyLedger(StepPoint::kApplyAfterChange)) InstallKeys(StepPoint::kInstallAfterChange);
+  if (!refresh_due_) CheckDestroyedKeysGone(parts_);
   if (!plan) return;
   blocked_log_.Report(env_, "rotation_blocked", plan->blocked,
                       plan->by_design ? LogLevel::kInfo : LogLevel::kWarn);
@@ -339,7 +394,7 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   report_.blocked = plan->blocked;
   report_.by_design = plan->by_design;
   report_.waits_for = plan->waits_for;
-  report_.remark = RemarkOn(*rows);
+  report_.remark = RemarkOn(loaded.rows);
 }
 
 void KeyReconciler::ReportSharedRow(const KeyRows& rows) {
@@ -353,6 +408,7 @@ void KeyReconciler::ReportSharedRow(const KeyRows& rows) {
 // Work that needs every member row is left to the next step, if this one has read only some.
 std::optional<RotationPlan> KeyReconciler::DriveKeyChange(const TableRead& loaded,
                                                           KeyTable& table) {
+  order_.Pass(StepPoint::kDriveKeyChange);
   const KeyRows& rows = loaded.rows;
   const std::optional<ClusterRows> all = CountedRows(rows);
   const bool drives = parts_.driver.NeedsAllMembers(rows);
@@ -408,7 +464,8 @@ void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
   }
 }
 
-void KeyReconciler::RefreshNode() {
+void KeyReconciler::InstallKeys(StepPoint point) {
+  order_.Pass(point);
   if (!refresh_due_) return;
   const NodeKeys ring = parts_.keyring.ring();
   const absl::Status status = env_.RefreshKeys();
@@ -437,9 +494,48 @@ void KeyReconciler::Acknowledge(const KeyRows& rows, KeyTable& table) {
   report_.own_row = written;
 }
 
-// ---- reporting ----------------------------------------------------------------------------------
+// ---- saving and reporting -----------------------------------------------------------------------
+
+void KeyReconciler::SaveState(const TableRead& loaded) {
+  const std::string code = ErrorCode(loaded.status);
+  if (loaded.read || code == codes::kStoreOtherCluster) {
+    identity_log_.Report(env_, "identity_not_recorded", RecordIdentity(), LogLevel::kInfo);
+  }
+  // This also stores what the node learned from members while the database was down.
+  absl::Status saved = SaveLedger(StepPoint::kSaveAtEnd);
+  if (options_.cache != nullptr) {
+    const bool is_withheld = !parts_.access.CheckNoneLost().ok() && code != codes::kEvicted;
+    options_.cache->SetWithheld(is_withheld, parts_.keyring.ring());
+  }
+  saved.Update(parts_.access.Save());
+  state_log_.Report(env_, "state_not_kept", saved, LogLevel::kWarn);
+  write_status_.Update(saved);
+  if (!write_status_.ok()) parts_.scheduler.Wake(KeyWake::kHint);
+}
+
+void KeyReconciler::FinishStep(const TableRead& loaded, KeyTable* table, Instant begun) {
+  Publish(loaded.status, loaded.read ? &loaded.rows : nullptr);
+  AnswerMembers();
+  parts_.gossip.SeekMissing();
+  std::vector<HealthNote> row_notes;
+  if (loaded.read) {
+    // No member waits for this write.
+    provenance_log_.Report(env_, "key_origin_not_stored",
+                           parts_.provenance.Store(loaded.rows, *table), LogLevel::kInfo);
+    row_notes = parts_.row_watch.Observe(loaded.rows);
+  }
+  const MutexLock lock(mutex_);
+  if (loaded.read) report_.row_notes = std::move(row_notes);
+  report_.read_time = std::chrono::microseconds((env_.Now() - begun).nanos() / 1'000);
+}
+
+void KeyReconciler::AnswerMembers() {
+  order_.Pass(StepPoint::kAnswerMembers);
+  parts_.gossip.AnswerHeld();
+}
 
 void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
+  order_.Pass(StepPoint::kPublish);
   const NodeKeys ring = parts_.keyring.ring();
   if (status.ok() && !store_log_.code().empty()) {
     env_.Log({LogLevel::kInfo, "store_ok", {{"key", ToString(ring.sealing)}}});

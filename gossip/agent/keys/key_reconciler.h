@@ -18,7 +18,9 @@
 #include <vector>
 
 #include "gossip/agent/keys/key_parts.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "gossip/agent/keys/status_log.h"
+#include "gossip/agent/keys/step_order.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/base/mutex.h"
 
@@ -46,6 +48,7 @@ class KeyReconciler {
   ~KeyReconciler() { parts_.scheduler.Stop(); }
 
   // The scheduler calls it at the start, every `poll`, and when it is woken.
+  // step_order.h states the order of its work.
   void Step();
   KeyReport Report() const;
   DatabaseMode database_mode() const { return parts_.sharing.mode(); }
@@ -95,23 +98,51 @@ class KeyReconciler {
   KeyParts& parts() { return parts_; }
 
  private:
-  TableRead LoadKeys(KeyTable& table);
-  TableRead ReadTable(KeyTable& table);
-  bool StoreTakenKeys(uint64_t newest, KeyTable& table);
-  void FollowSystemsRow(TableRead* loaded, KeyTable& table);
+  // The phases of a step, in order.
+  void BeginStep() ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  TableRead ReadTable(KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  // Replaces the next three if the table could not be read. `table` may be null.
+  void ContinueWithoutTable(TableRead* loaded, KeyTable* table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void MaintainRows(KeyRows* rows, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void SwitchKeys(const KeyRows& rows, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void AdvanceKeyChange(const TableRead& loaded, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void SaveState(const TableRead& loaded) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void FinishStep(const TableRead& loaded, KeyTable* table, Instant begun)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+
+  // These pass the points of step_order.h. ApplyLedger returns whether the ring changed.
+  bool ApplyLedger(StepPoint point, bool is_needed = true)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  absl::Status SaveLedger(StepPoint point, bool is_needed = true)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void InstallKeys(StepPoint point) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  TableRead LoadKeys(KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void UpdateTableOrders(const KeyRows& rows, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  TableRead JudgeKeys(KeyRows rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  bool StoreTakenKeys(uint64_t newest, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void CacheBeforeSwitch() ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void AcknowledgeInstalled(const KeyRows& rows, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  std::optional<RotationPlan> DriveKeyChange(const TableRead& loaded, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void Publish(const absl::Status& status, const KeyRows* rows)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void AnswerMembers() ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+
+  void FollowSystemsRow(TableRead* loaded, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   absl::Status ReadSystemsRowOnly();
   absl::Status DestroyOlderKeys(KeyTable& table);
   bool AwaitsFirstLabel() const;
-  void RefreshNode();
-  void Acknowledge(const KeyRows& rows, KeyTable& table);
-  void Reconcile(TableRead* loaded, KeyTable& table);
-  std::optional<RotationPlan> DriveKeyChange(const TableRead& loaded, KeyTable& table);
+  void Acknowledge(const KeyRows& rows, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   std::optional<ClusterRows> CountedRows(const KeyRows& rows) const;
   void ForgetRevoked(const KeyRows& rows, KeyTable& table);
-  void ReportSharedRow(const KeyRows& rows);
-  void ObserveMembers(const KeyRows& rows);
+  void ReportSharedRow(const KeyRows& rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void ObserveMembers(const KeyRows& rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   void DropExpiredRows(const KeyRows& rows, KeyTable& table);
-  void Publish(const absl::Status& status, const KeyRows* rows);
 
   const KeyOptions options_;
   AgentEnv& env_;
@@ -120,14 +151,24 @@ class KeyReconciler {
 
   mutable Mutex mutex_;
   KeyReport report_ ABSL_GUARDED_BY(mutex_);
-  Mutex row_mutex_;  // held while this node's row is written or deleted
+  // Held while this node's row is written or deleted.
+  Mutex row_mutex_ ABSL_ACQUIRED_BEFORE(mutex_);
   std::atomic<bool> has_left_{false};
 
-  // Only the key thread uses these.
-  bool refresh_due_ = false;   // the node does not have the keyring's ring yet
-  absl::Status write_status_;  // the first write of this step that failed
-  StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_, identity_log_,
-      retention_log_, provenance_log_;
+  StepOrder order_ ABSL_GUARDED_BY(kKeyThread){options_.node};
+  // The node does not have the keyring's ring yet.
+  bool refresh_due_ ABSL_GUARDED_BY(kKeyThread) = false;
+  // The first write of this step that failed.
+  absl::Status write_status_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog store_log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog taken_log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog state_log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog ack_log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog blocked_log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog damage_log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog identity_log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog retention_log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog provenance_log_ ABSL_GUARDED_BY(kKeyThread);
 };
 
 }  // namespace sotto

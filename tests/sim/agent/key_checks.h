@@ -33,6 +33,7 @@
 //             "lost state" after a leak; a host that the liar cut off before its eviction;
 //             STATE_CORRUPT while the host is alone.
 //   expiry    Every exemption expires after healing. A further `--now` then locks out nobody.
+//   invariant The checks inside the key code, which key_invariants.h lists. They cover all hosts.
 // Threads: none.
 #ifndef SOTTO_TESTS_SIM_AGENT_KEY_CHECKS_H_
 #define SOTTO_TESTS_SIM_AGENT_KEY_CHECKS_H_

@@ -6,6 +6,7 @@
 
 #include <iostream>
 
+#include "gossip/agent/keys/key_invariants.h"
 #include "tests/sim/agent/runs.h"
 
 namespace sotto::agent_sim {
@@ -98,6 +99,9 @@ TEST(AgentSim, KeepsEveryInvariant) {
   // A run in which nothing happened would prove nothing.
   for (const char* kind : kExpectedEvents) {
     EXPECT_GT(counts[kind], 0u) << kind;
+  }
+  for (const std::string_view invariant : key_invariants::kAll) {
+    EXPECT_GT(counts[std::string(invariant)], 0u) << "no seed checks that " << invariant;
   }
 }
 

@@ -65,12 +65,21 @@ World::World(uint64_t seed) : rng(seed), directory(MakeScratchDirectory()) {
     SOTTO_CHECK(!has_failed());
     Wait(10);
   });
+  key_invariant_observer = [this](const KeyInvariantCheck& check) {
+    const std::string invariant(check.invariant);
+    Count(invariant);
+    if (check.holds) return;
+    Fail(absl::StrCat("invariant: ", std::string(check.node), " breaks \"", invariant, "\" ",
+                      std::string(check.details)));
+  };
+  SetKeyInvariantObserver(&key_invariant_observer);
 }
 
 World::~World() {
   for (Host& host : hosts) host.node = nullptr;
   events.clear();
   hosts.clear();
+  SetKeyInvariantObserver(nullptr);
   std::error_code ignored;
   std::filesystem::remove_all(directory, ignored);
 }

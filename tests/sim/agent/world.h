@@ -17,6 +17,7 @@
 #include "crypto/pki/authority.h"
 #include "gossip/agent/enroll/invitations.h"
 #include "gossip/agent/hosts/member_support.h"
+#include "gossip/agent/keys/key_invariants.h"
 #include "gossip/agent/keys/revocation/key_labels.h"
 #include "gossip/agent/keys/rotation/rotation_plan.h"
 #include "gossip/protocol/rng.h"
@@ -222,6 +223,8 @@ struct World {
   std::set<std::string> nonces;
   std::multimap<int64_t, std::function<void()>> events;
   SimResult result;
+  // Counts each check under the invariant's text, and fails on a violation.
+  KeyInvariantObserver key_invariant_observer;
 };
 
 }  // namespace sotto::agent_sim

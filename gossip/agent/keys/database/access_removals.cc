@@ -54,7 +54,7 @@ AccessRemovals::AccessRemovals(std::string cluster, std::string state_dir)
 }
 
 void AccessRemovals::OnRecord(const ClusterRecord& record) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Confirmations former = std::exchange(confirmations_, {});
   for (const Removal& removal : Removals(record)) {
     if (removal.has_store_access) {
@@ -72,8 +72,13 @@ void AccessRemovals::OnRecord(const ClusterRecord& record) {
 }
 
 AccessRemovals::Confirmations AccessRemovals::Copy() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return confirmations_;
+}
+
+bool AccessRemovals::IsSettled(const std::string& stamp, const Confirmations& known) const {
+  const MutexLock lock(mutex_);
+  return !stamp.empty() && stamp == settled_stamp_ && known == settled_;
 }
 
 absl::StatusOr<AccessRemovals::Confirmations> AccessRemovals::Compare(SqlTransaction& transaction,
@@ -82,9 +87,7 @@ absl::StatusOr<AccessRemovals::Confirmations> AccessRemovals::Compare(SqlTransac
   // A node with an SQLite file stores no markers. It only reports the losses that members send.
   if (state_dir_.empty() || known.empty()) return unwritten;
   SOTTO_ASSIGN_OR_RETURN(std::string stamp, ReadNoteRow(transaction, cluster_, kMarkerStampNote));
-  std::unique_lock lock(mutex_);
-  if (!stamp.empty() && stamp == settled_stamp_ && known == settled_) return unwritten;
-  lock.unlock();
+  if (IsSettled(stamp, known)) return unwritten;
   std::vector<SqlStatement> markers;
   for (const auto& [id, one] : known) markers.push_back(NoteRowQuery(cluster_, MarkerNote(id)));
   transaction.Prefetch(markers);
@@ -97,7 +100,7 @@ absl::StatusOr<AccessRemovals::Confirmations> AccessRemovals::Compare(SqlTransac
     one.is_lost = one.is_lost || marker.is_lost() || one.nonce != marker.nonce();
     if (marker.nonce() == 0 || one.is_lost != marker.is_lost()) unwritten[id] = one;
   }
-  lock.lock();
+  const MutexLock lock(mutex_);
   for (auto& [id, one] : confirmations_) {
     const auto read = known.find(id);
     if (read == known.end()) continue;
@@ -141,7 +144,7 @@ void AccessRemovals::Probe(Database& database) {
 }
 
 std::vector<std::string> AccessRemovals::Lost() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<std::string> hosts;
   for (const auto& [id, one] : confirmations_) {
     if (one.is_lost) hosts.push_back(one.host);
@@ -158,7 +161,7 @@ absl::Status AccessRemovals::CheckNoneLost() const {
 }
 
 std::string AccessRemovals::Export() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::string text;
   for (const auto& [id, one] : confirmations_) {
     if (one.is_lost && text.size() < kLostLinesBytesMax) text += LostAccessLine(id);
@@ -168,7 +171,7 @@ std::string AccessRemovals::Export() const {
 
 bool AccessRemovals::Merge(std::string_view history) {
   if (history.find("lost-access ") == std::string_view::npos) return false;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   bool is_news = false;
   for (auto& [id, one] : confirmations_) {
     if (one.is_lost || history.find(LostAccessLine(id)) == std::string_view::npos) continue;

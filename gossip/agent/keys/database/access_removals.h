@@ -11,11 +11,12 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
+#include "gossip/base/mutex.h"
 #include "sotto/cluster_record.h"
 #include "store/tables/key_rows.h"
 
@@ -48,8 +49,8 @@ class AccessRemovals {
   // The state file for a joining host. Empty if no confirmation is lost.
   std::string EncodeLost() const;
 
-  // Writes the state file if it changed. One thread at a time. STATE_UNWRITABLE.
-  absl::Status Save();
+  // Writes the state file if it changed. STATE_UNWRITABLE.
+  absl::Status Save() ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
 
  private:
   struct Confirmation {
@@ -62,18 +63,19 @@ class AccessRemovals {
 
   static std::string Encode(const Confirmations& confirmations);
   Confirmations Copy() const;
+  bool IsSettled(const std::string& stamp, const Confirmations& known) const;
   // Returns the confirmations whose marker must be written.
   absl::StatusOr<Confirmations> Compare(SqlTransaction& transaction, bool remembers);
 
   const std::string cluster_, state_dir_;
-  std::string on_disk_;
+  std::string on_disk_ ABSL_GUARDED_BY(kKeyThread);
   std::atomic<bool> needs_update_{false};
 
-  mutable std::mutex mutex_;  // guards what follows
-  Confirmations confirmations_;
+  mutable Mutex mutex_;
+  Confirmations confirmations_ ABSL_GUARDED_BY(mutex_);
   // Both sides when they last agreed. They let an idle node read one row instead of all markers.
-  Confirmations settled_;
-  std::string settled_stamp_;
+  Confirmations settled_ ABSL_GUARDED_BY(mutex_);
+  std::string settled_stamp_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

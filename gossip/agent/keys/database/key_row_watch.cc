@@ -77,7 +77,8 @@ absl::StatusOr<SharedRowState> ReadSharedRowState(SqlTransaction& transaction,
 
 absl::Status KeyRowWatch::CheckReuse(const KeyRow& active) {
   const std::string& cluster = parts_.settings.cluster;
-  return parts_.database.Transact(SqlMode::kRead, [&](SqlTransaction& sql) -> absl::Status {
+  const auto read = [&](SqlTransaction& sql)
+                        ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread) -> absl::Status {
     sql.Prefetch({NoteRowQuery(cluster, kReusedKeyNote), AllKeysQuery()});
     SOTTO_ASSIGN_OR_RETURN(const std::string reused, ReadNoteRow(sql, cluster, kReusedKeyNote));
     SOTTO_ASSIGN_OR_RETURN(auto holders, FindKeyHolders(sql, active.value));
@@ -85,7 +86,8 @@ absl::Status KeyRowWatch::CheckReuse(const KeyRow& active) {
     is_reused_ = reused == ToString(active.id) || !holders.empty();
     checked_key_ = active.id;
     return absl::OkStatus();
-  });
+  };
+  return parts_.database.Transact(SqlMode::kRead, read);
 }
 
 absl::Status KeyRowWatch::CheckSharedRow(const KeyRows& rows) {
@@ -119,7 +121,8 @@ absl::Status KeyRowWatch::CheckSharedRow(const KeyRows& rows) {
   }
   if ((state.new_baseline.empty() && !is_left_key_new) || now_ms < next_write_ms_)
     return absl::OkStatus();
-  const auto write = [&](SqlTransaction& sql) -> absl::Status {
+  const auto write = [&](SqlTransaction& sql)
+                         ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread) -> absl::Status {
     if (is_left_key_new) SOTTO_RETURN_IF_ERROR(RecordLeftKey(sql, cluster, *left_key_));
     if (state.new_baseline.empty()) return absl::OkStatus();
     return WriteNoteRow(sql, cluster, kSharedRowNote, state.new_baseline);

@@ -14,6 +14,7 @@
 #include "gossip/agent/agent_env.h"
 #include "gossip/agent/keys/key_settings.h"
 #include "gossip/agent/keys/revocation/key_ledger.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "gossip/agent/keys/status_log.h"
 #include "sotto/health_note.h"
 #include "store/sql/database.h"
@@ -34,23 +35,25 @@ class KeyRowWatch {
   explicit KeyRowWatch(const Parts& parts) : parts_(parts) {}
 
   // On the shared row, it queries the database only once for each key.
-  std::vector<HealthNote> Observe(const KeyRows& rows);
+  std::vector<HealthNote> Observe(const KeyRows& rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Updates KEY_NOT_DESTROYED among the notes of an earlier Observe. A command must see it as soon
   // as the key has changed. Any thread may call this.
   void Refresh(const KeyRows& rows, std::vector<HealthNote>* notes) const;
 
  private:
-  absl::Status CheckReuse(const KeyRow& active);
-  absl::Status CheckSharedRow(const KeyRows& rows);
+  absl::Status CheckReuse(const KeyRow& active) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  absl::Status CheckSharedRow(const KeyRows& rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
 
   const Parts parts_;
-  std::optional<KeyId> checked_key_;  // the key that is_reused_ describes
-  bool is_reused_ = false;
-  std::optional<LeftKey> left_key_;
+  // The key that is_reused_ describes.
+  std::optional<KeyId> checked_key_ ABSL_GUARDED_BY(kKeyThread);
+  bool is_reused_ ABSL_GUARDED_BY(kKeyThread) = false;
+  std::optional<LeftKey> left_key_ ABSL_GUARDED_BY(kKeyThread);
   // In steady time.
-  std::optional<int64_t> report_change_at_ms_;
-  int64_t next_check_ms_ = 0, next_write_ms_ = 0;
-  StatusLog change_log_;
+  std::optional<int64_t> report_change_at_ms_ ABSL_GUARDED_BY(kKeyThread);
+  int64_t next_check_ms_ ABSL_GUARDED_BY(kKeyThread) = 0;
+  int64_t next_write_ms_ ABSL_GUARDED_BY(kKeyThread) = 0;
+  StatusLog change_log_ ABSL_GUARDED_BY(kKeyThread);
 };
 
 }  // namespace sotto

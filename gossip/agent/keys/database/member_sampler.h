@@ -16,6 +16,7 @@
 #include "gossip/agent/keys/database/sharing_watch.h"
 #include "gossip/agent/keys/database/store_probe.h"
 #include "gossip/agent/keys/key_settings.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "store/tables/key_rows.h"
 
 namespace sotto {
@@ -32,21 +33,26 @@ class MemberSampler {
 
   explicit MemberSampler(const Parts& parts) : parts_(parts) {}
 
-  MemberQuery NextQuery();
+  MemberQuery NextQuery() ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Takes the result of the last query.
-  void OnRead(const KeyRows& rows);
+  void OnRead(const KeyRows& rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Whether the following queries select every row. The first one does.
-  void set_reads_all(bool reads_all) { reads_all_ = reads_all; }
+  void set_reads_all(bool reads_all) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread) {
+    reads_all_ = reads_all;
+  }
   // A smaller table is read completely by each step. The simulation lowers the number.
   void set_page_rows(size_t rows) { page_rows_ = rows; }
 
  private:
   const Parts parts_;
   size_t page_rows_ = 16;
-  bool reads_all_ = true;
+  bool reads_all_ ABSL_GUARDED_BY(kKeyThread) = true;
   // The positions in the table and in the two lists that are read in turns.
-  std::string page_after_, evicted_after_, doubtful_after_;
-  std::vector<std::string> refused_;  // hosts whose rows say that the table is out of date
+  std::string page_after_ ABSL_GUARDED_BY(kKeyThread);
+  std::string evicted_after_ ABSL_GUARDED_BY(kKeyThread);
+  std::string doubtful_after_ ABSL_GUARDED_BY(kKeyThread);
+  // Hosts whose rows say that the table is out of date.
+  std::vector<std::string> refused_ ABSL_GUARDED_BY(kKeyThread);
 };
 
 }  // namespace sotto

@@ -25,6 +25,7 @@
 #include "gossip/agent/keys/key_hosts.h"
 #include "gossip/agent/keys/key_settings.h"
 #include "gossip/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "gossip/base/mutex.h"
 #include "store/sql/database.h"
 
@@ -61,7 +62,7 @@ class StoreProbe {
 
   // Probes the members whose rows do not show that they use this server. It does not wait for their
   // answers, which a later step processes.
-  void Step(const KeyRows& rows, KeyTable& table);
+  void Step(const KeyRows& rows, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // The same for a command that has just asked the members for their keys. It waits for the
   // answers, and returns whether a member has passed.
   bool AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant deadline);
@@ -94,7 +95,7 @@ class StoreProbe {
   AgentEnv::Answers Collect(const std::vector<std::string>& names, Instant deadline) const;
   std::vector<std::string> Doubtful(const KeyRows& rows, bool with_optional) const;
   void DropLeftRows(const KeyRows& rows, KeyTable& table);
-  void Begin(std::vector<std::string> names);
+  void Begin(std::vector<std::string> names) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   bool TryFinish(const OpenProbe& probe, KeyTable& table);
   bool Admit(const std::vector<std::string>& names, AgentEnv::Answers answers, KeyTable& table);
 
@@ -103,9 +104,8 @@ class StoreProbe {
   mutable Mutex mutex_;
   std::map<std::string, uint32_t> leaving_ ABSL_GUARDED_BY(mutex_);  // with the boot number
 
-  // Only the key thread uses these.
-  std::optional<OpenProbe> open_;
-  std::map<std::string, Retry> retries_;
+  std::optional<OpenProbe> open_ ABSL_GUARDED_BY(kKeyThread);
+  std::map<std::string, Retry> retries_ ABSL_GUARDED_BY(kKeyThread);
 };
 
 }  // namespace sotto

@@ -25,6 +25,7 @@
 #include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/agent/keys/rotation/rotation_driver.h"
 #include "gossip/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "gossip/agent/keys/status_log.h"
 
 namespace sotto {
@@ -58,20 +59,20 @@ class TableRepair {
 
   // Once the cluster has its own Systems row, it never falls back to the shared one. The ledger and
   // the database both record this, because a restore or a new host lacks one of them.
-  void KeepOwnRow(KeyRows* rows, KeyTable& table);
+  void KeepOwnRow(KeyRows* rows, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // KEY_ROLLBACK if the table has lost this node's key, and following it would undo an eviction or
   // the response to a leak, or would take another cluster's key.
   absl::Status Check(const KeyRows& rows) const;
   // Whether another program may be about to load its data. The step must then write nothing, so
   // `look` becomes unread and gets the reason.
-  bool AwaitsDataLoad(TableRead* look, KeyTable& table);
+  bool AwaitsDataLoad(TableRead* look, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Repairs the table if `look` shows a fault and it is this node's turn. Returns whether it did.
-  bool Run(const TableRead& look, KeyTable& table);
+  bool Run(const TableRead& look, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Whether the table needs a repair that must wait for `sotto evict --access-removed`. As above,
   // `look` then becomes unread and gets the reason.
-  bool AwaitsConfirmation(TableRead* look);
+  bool AwaitsConfirmation(TableRead* look) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Logs the manually written keys that the active key has replaced before their activation.
-  void LogSkippedKeys(const KeyRows& rows);
+  void LogSkippedKeys(const KeyRows& rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // `sotto keys verify --repair`: creates missing tables, and writes this node's keys back.
   // KEY_STATE: nothing needs a repair.
   absl::Status Restore(KeyTable& table, const std::string& actor);
@@ -90,13 +91,14 @@ class TableRepair {
 
   const Parts parts_;
 
-  // Only the key thread uses these.
-  KeyTimer timer_;
-  bool was_postponed_ = false;  // by AwaitsConfirmation, so the repair needs no further delay
-  KeyId logged_active_;
-  bool has_foreign_tables_ = false;
-  int64_t next_table_search_ms_ = 0;  // on the steady clock
-  StatusLog log_, marker_log_;
+  KeyTimer timer_ ABSL_GUARDED_BY(kKeyThread);
+  // AwaitsConfirmation has postponed the repair, so it needs no further delay.
+  bool was_postponed_ ABSL_GUARDED_BY(kKeyThread) = false;
+  KeyId logged_active_ ABSL_GUARDED_BY(kKeyThread);
+  bool has_foreign_tables_ ABSL_GUARDED_BY(kKeyThread) = false;
+  int64_t next_table_search_ms_ ABSL_GUARDED_BY(kKeyThread) = 0;  // on the steady clock
+  StatusLog log_ ABSL_GUARDED_BY(kKeyThread);
+  StatusLog marker_log_ ABSL_GUARDED_BY(kKeyThread);
 };
 
 }  // namespace sotto

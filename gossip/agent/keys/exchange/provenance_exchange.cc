@@ -36,7 +36,7 @@ absl::Status ProvenanceExchange::Store(const KeyRows& rows, KeyTable& table) {
   {
     const MutexLock lock(mutex_);
     const NodeKeys ring = parts_.keyring.ring();
-    std::erase_if(known_, [&](const auto& key) {
+    std::erase_if(known_, [&](const auto& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread) {
       return !is_stored_.contains(key.first) && ring.Find(key.first) == nullptr;
     });
     known = known_;

@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "gossip/agent/keys/database/sharing_watch.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "gossip/base/mutex.h"
 #include "store/tables/key_table.h"
 
@@ -27,9 +28,10 @@ class ProvenanceExchange {
   explicit ProvenanceExchange(const Parts& parts) : parts_(parts) {}
 
   // Reads the provenance of new keys. Call it before the node can offer them.
-  absl::Status Load(const KeyRows& rows, KeyTable& table);
+  absl::Status Load(const KeyRows& rows, KeyTable& table) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Writes what members have sent for the keys in `rows`.
-  absl::Status Store(const KeyRows& rows, KeyTable& table);
+  absl::Status Store(const KeyRows& rows, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
 
   // Whether the key came from `sotto keys import`. False until its provenance is loaded.
   bool IsImported(KeyId id) const;
@@ -43,8 +45,8 @@ class ProvenanceExchange {
   mutable Mutex mutex_;
   std::map<KeyId, KeyProvenance> known_ ABSL_GUARDED_BY(mutex_);
 
-  // Only the key thread uses it: for each loaded key, whether the table has its provenance.
-  std::map<KeyId, bool> is_stored_;
+  // For each loaded key, whether the table has its provenance.
+  std::map<KeyId, bool> is_stored_ ABSL_GUARDED_BY(kKeyThread);
 };
 
 }  // namespace sotto

@@ -20,6 +20,7 @@
 #include "gossip/agent/keys/exchange/key_answers.h"
 #include "gossip/agent/keys/key_settings.h"
 #include "gossip/agent/keys/revocation/key_ledger.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "gossip/base/mutex.h"
 
 namespace sotto {
@@ -51,8 +52,9 @@ class SharedRowReports {
     std::vector<std::string> members;
   };
   // Checks this node's own row. Returns the report to send, if members need one.
-  std::optional<Announcement> Observe(const KeyRows& rows);
-  void NoteSent(const Announcement& sent) {
+  std::optional<Announcement> Observe(const KeyRows& rows)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  void NoteSent(const Announcement& sent) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread) {
     told_.insert(sent.members.begin(), sent.members.end());
   }
 
@@ -68,9 +70,9 @@ class SharedRowReports {
   std::map<std::string, bool> noted_ ABSL_GUARDED_BY(mutex_);
   std::optional<bool> is_shared_here_ ABSL_GUARDED_BY(mutex_);  // nothing: not read yet
 
-  // Only the key thread uses these.
-  std::set<std::string> told_;
-  int64_t round_end_ms_ = 0;  // by the steady clock; then the members are told again
+  std::set<std::string> told_ ABSL_GUARDED_BY(kKeyThread);
+  // When the members are told again, by the steady clock.
+  int64_t round_end_ms_ ABSL_GUARDED_BY(kKeyThread) = 0;
 };
 
 }  // namespace sotto

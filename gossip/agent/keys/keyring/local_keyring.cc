@@ -233,47 +233,47 @@ LocalKeyring::LocalKeyring(Options options, NodeKeys ring)
 }
 
 NodeKeys LocalKeyring::ring() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return ring_;
 }
 
 KeyPolicy LocalKeyring::policy() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   KeyPolicy policy = policy_;
   policy.generation_seen = generation_seen_;
   return policy;
 }
 
 std::string LocalKeyring::table_labels() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return table_labels_;
 }
 
 void LocalKeyring::SetKeks(KekRingRef keks, bool accept_plain) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   policy_.keks = std::move(keks);
   policy_.accept_plain = accept_plain;
 }
 
 uint64_t LocalKeyring::generation_seen() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return generation_seen_;
 }
 
 std::map<uint64_t, KeyId> LocalKeyring::removed() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return removed_;
 }
 
 void LocalKeyring::AcceptRollback() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   generation_seen_ = 0;
   removed_.clear();
   refused_.clear();
 }
 
 void LocalKeyring::NoteTrouble(const absl::Status& status) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   trouble_ = ErrorCode(status);
   table_counts_ = false;
 }
@@ -290,7 +290,7 @@ TableRead LocalKeyring::Look(KeyTable& table) {
 TableRead LocalKeyring::Judge(KeyRows rows) {
   TableRead look;
   look.read = true;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   table_labels_ = rows.labels;
   NodeKeys next = ring_;
   std::string trouble;
@@ -303,9 +303,11 @@ TableRead LocalKeyring::Judge(KeyRows rows) {
     look.ring_changed =
         next.sealing != ring_.sealing ||
         !std::equal(next.keys.begin(), next.keys.end(), ring_.keys.begin(), ring_.keys.end(), same);
+    CheckJudged(next);
     NoteLineage(next);
     ring_ = std::move(next);
     OvertakeProvisional();
+    CheckRing();
     table_newest_ = rows.newest();
     if (!ring_.Find(ring_.sealing)->provisional) {
       generation_seen_ = std::max(generation_seen_, ring_.sealing_generation());
@@ -477,7 +479,7 @@ void LocalKeyring::OvertakeProvisional() {
 }
 
 absl::Status LocalKeyring::NoteMade(const ClusterKey& key) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const uint64_t number = HighestNumber() + 1;
   if (!lineage_.SetNumber(key.id(), number)) SOTTO_RETURN_IF_ERROR(lineage_.Add(key, number));
   ++lineage_changes_;
@@ -486,12 +488,12 @@ absl::Status LocalKeyring::NoteMade(const ClusterKey& key) {
 }
 
 LocalKeyring::Snapshot LocalKeyring::snapshot() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return {ring_, lineage_, drawn_};
 }
 
 absl::Status LocalKeyring::NoteStored(const NodeKey& taken) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   SOTTO_RETURN_IF_ERROR(lineage_.Add(*taken.key, taken.number));
   ++lineage_changes_;
   return absl::OkStatus();
@@ -559,7 +561,7 @@ absl::Status LocalKeyring::JudgeSystemsRow(const KeyRows& rows, bool* external) 
 }
 
 void LocalKeyring::NoteInstalled(std::vector<KeyId> ids) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   installed_ = std::move(ids);
 }
 
@@ -568,14 +570,16 @@ bool LocalKeyring::IsInstalled(const NodeKey& key) const {
 }
 
 uint64_t LocalKeyring::NewestInstalled() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   NodeKeys installed = ring_;
-  std::erase_if(installed.keys, [this](const NodeKey& key) { return !IsInstalled(key); });
+  std::erase_if(installed.keys, [this](const NodeKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return !IsInstalled(key);
+  });
   return installed.newest();
 }
 
 KeyClaim LocalKeyring::Claim() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   KeyClaim claim;
   for (const NodeKey& key : ring_.keys) {
     if (!IsInstalled(key)) continue;

@@ -22,7 +22,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -33,6 +32,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/kek/kek.h"
 #include "gossip/agent/keys/keyring/key_lineage.h"
+#include "gossip/base/mutex.h"
 #include "sotto/key_courier.h"
 #include "sotto/keyring.h"
 #include "store/cluster_key.h"
@@ -211,46 +211,55 @@ class LocalKeyring {
  private:
   static absl::Status Returns(uint64_t generation, KeyId id);
   static absl::Status Fit(NodeKeys* ring);
-  bool IsRemoved(KeyId id) const;
-  bool MayLeave(const NodeKey& key) const;
+  bool IsRemoved(KeyId id) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool MayLeave(const NodeKey& key) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // A hand-over secret of one of the keys that a member knows; null if there is none.
-  KekRef SharedSecret(const std::vector<KeyId>& known) const;
-  KekRef FindSecret(const KekId& id) const;
-  absl::Status TakePassed(std::string_view text, const Admit& admit);
+  KekRef SharedSecret(const std::vector<KeyId>& known) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  KekRef FindSecret(const KekId& id) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status TakePassed(std::string_view text, const Admit& admit)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // KEY_RETURNS, KEY_NOT_IN_STORE; or KEY_ID_COLLISION. Sets `*held` where the ring has it.
-  absl::Status CheckTaken(const ClusterKey& key, bool* held) const;
-  void NoteLineage(const NodeKeys& next);
-  uint64_t HighestNumber() const;
-  void OvertakeProvisional();
+  absl::Status CheckTaken(const ClusterKey& key, bool* held) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void NoteLineage(const NodeKeys& next) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  uint64_t HighestNumber() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void OvertakeProvisional() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   static void OpenOnly(NodeKey* key);
-  void NoteRemoved(const KeyRows& rows, uint64_t active);
-  absl::StatusOr<NodeKey> OpenRow(const KeyRow& row) const;
-  absl::StatusOr<const KeyRow*> BaseOf(const KeyRows& rows) const;
+  void NoteRemoved(const KeyRows& rows, uint64_t active) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::StatusOr<NodeKey> OpenRow(const KeyRow& row) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::StatusOr<const KeyRow*> BaseOf(const KeyRows& rows) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::StatusOr<NodeKey> OpenBase(const KeyRow& base, const KeyRows& rows,
-                                   absl::Status* damage) const;
-  void KeepProvisional(const KeyRows& rows, NodeKeys* next);
+                                   absl::Status* damage) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void KeepProvisional(const KeyRows& rows, NodeKeys* next) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status JudgeRows(const KeyRows& rows, NodeKeys* next, std::string* trouble,
-                         absl::Status* damage);
-  absl::Status JudgeSystemsRow(const KeyRows& rows, bool* external) const;
+                         absl::Status* damage) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status JudgeSystemsRow(const KeyRows& rows, bool* external) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsInstalled(const NodeKey& key) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // These check key_invariants.h: after each change of ring_, and on the ring that a table gives.
+  void CheckRing() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void CheckJudged(const NodeKeys& next) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const std::string cluster_, node_;
-  bool IsInstalled(const NodeKey& key) const;  // with mutex_ held
 
-  mutable std::mutex mutex_;  // guards what follows
-  KeyPolicy policy_;
-  NodeKeys ring_;
-  std::optional<std::vector<KeyId>> installed_;
-  std::string trouble_;
-  std::string table_labels_;
-  uint64_t generation_seen_ = 0;
-  std::map<uint64_t, KeyId> removed_;
-  std::set<KeyId> refused_;  // taken from members, and not in the table
-  std::set<KeyId> destroyed_;
-  uint64_t table_newest_ = 0;  // the highest generation there, when it was last read
-  bool table_counts_ = false;  // the last look found a table to go by
-  KeyLineage lineage_;
-  uint64_t lineage_changes_ = 0;
-  std::optional<KeyId> drawn_;
+  mutable Mutex mutex_;
+  KeyPolicy policy_ ABSL_GUARDED_BY(mutex_);
+  NodeKeys ring_ ABSL_GUARDED_BY(mutex_);
+  std::optional<std::vector<KeyId>> installed_ ABSL_GUARDED_BY(mutex_);
+  std::string trouble_ ABSL_GUARDED_BY(mutex_);
+  std::string table_labels_ ABSL_GUARDED_BY(mutex_);
+  uint64_t generation_seen_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::map<uint64_t, KeyId> removed_ ABSL_GUARDED_BY(mutex_);
+  std::set<KeyId> refused_ ABSL_GUARDED_BY(mutex_);  // taken from members, and not in the table
+  std::set<KeyId> destroyed_ ABSL_GUARDED_BY(mutex_);
+  // The highest generation in the table when it was last read.
+  uint64_t table_newest_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool table_counts_ ABSL_GUARDED_BY(mutex_) = false;  // the last look found a table to go by
+  KeyLineage lineage_ ABSL_GUARDED_BY(mutex_);
+  uint64_t lineage_changes_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::optional<KeyId> drawn_ ABSL_GUARDED_BY(mutex_);
 };
 
 // Seals and opens a vector with the key. INTERNAL KEY_SELF_TEST.

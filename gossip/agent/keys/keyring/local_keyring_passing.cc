@@ -23,7 +23,7 @@ constexpr uint64_t kNumberAheadMax = 1'000'000;
 }  // namespace
 
 std::string LocalKeyring::Offer(KeyId id) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const NodeKey* key = ring_.Find(id);
   return key == nullptr || key->opens_only || !MayLeave(*key) ? std::string() : key->wrapped;
 }
@@ -53,7 +53,7 @@ absl::Status LocalKeyring::CheckTaken(const ClusterKey& key, bool* held) const {
 }
 
 absl::Status LocalKeyring::Take(std::string_view wrapped, const Admit& admit) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (IsPassedKey(wrapped)) return TakePassed(wrapped, admit);
   if (!IsWrappedKey(wrapped)) {
     return CodedError(StatusCode::kFailedPrecondition, codes::kKeyPlainRefused,
@@ -85,15 +85,17 @@ absl::Status LocalKeyring::Take(std::string_view wrapped, const Admit& admit) {
   next.keys.push_back({std::move(key), KeyState::kPrepared, std::string(wrapped), true});
   SOTTO_RETURN_IF_ERROR(Fit(&next));
   ring_ = std::move(next);
+  CheckRing();
   return absl::OkStatus();
 }
 
 bool LocalKeyring::UseNewer(KeyId id) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const NodeKey* key = ring_.Find(id);
   if (key == nullptr || key->key->generation() <= ring_.sealing_generation()) return false;
   if (key->provisional && table_counts_) return false;
   ring_.sealing = id;
+  CheckRing();
   if (!key->provisional) generation_seen_ = std::max(generation_seen_, key->key->generation());
   // The shared table cannot confirm this key now, but the history must list the key in use.
   if (key->provisional && !key->wrapped.empty() && lineage_.Add(*key->key, key->number).ok())
@@ -112,28 +114,28 @@ void LocalKeyring::OpenOnly(NodeKey* key) {
 // ---- per-node databases -------------------------------------------------------------------------
 
 KeyLineage LocalKeyring::lineage() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return lineage_;
 }
 
 uint64_t LocalKeyring::lineage_changes() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return lineage_changes_;
 }
 
 void LocalKeyring::NoteNumber(KeyId id, uint64_t number) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (number > lineage_.highest() + kNumberAheadMax) return;
   if (lineage_.SetNumber(id, number)) ++lineage_changes_;
 }
 
 uint64_t LocalKeyring::HighestKnownNumber() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return HighestNumber();
 }
 
 void LocalKeyring::InheritSecret(KeyId id, uint64_t number, SecretBytes secret) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   // A key that only decrypts is never stored, so this node does not derive its secret.
   if (const NodeKey* held = ring_.Find(id); held != nullptr && !held->opens_only) return;
   // A key that this node has removed lost its secret on purpose.
@@ -146,64 +148,73 @@ void LocalKeyring::InheritSecret(KeyId id, uint64_t number, SecretBytes secret) 
 }
 
 bool LocalKeyring::SetDestroyed(std::set<KeyId> ids) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ids.erase(ring_.sealing);
   destroyed_ = std::move(ids);
   for (const KeyId id : destroyed_) {
     if (lineage_.Knows(id)) ++lineage_changes_;
     lineage_.Forget(id);
   }
-  return std::erase_if(ring_.keys, [this](const NodeKey& key) {
-           return destroyed_.contains(key.key->id());
-         }) > 0;
+  const auto is_destroyed = [this](const NodeKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return destroyed_.contains(key.key->id());
+  };
+  const bool has_changed = std::erase_if(ring_.keys, is_destroyed) > 0;
+  CheckRing();
+  return has_changed;
 }
 
 void LocalKeyring::KeepTaken() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (NodeKey& key : ring_.keys) {
     if (key.provisional && !key.opens_only && key.wrapped.empty()) key.missed = 0;
   }
 }
 
 void LocalKeyring::ForgetSecretOf(KeyId id) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!lineage_.Knows(id)) return;
   lineage_.Forget(id);
   ++lineage_changes_;
 }
 
 void LocalKeyring::DropWaiting() {
-  const std::lock_guard lock(mutex_);
-  std::erase_if(ring_.keys, [this](const NodeKey& key) {
+  const MutexLock lock(mutex_);
+  std::erase_if(ring_.keys, [this](const NodeKey& key) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     const bool is_newer = key.number > lineage_.RankOf(ring_.sealing).number;
     return key.opens_only && (key.waits || is_newer) && key.key->id() != ring_.sealing;
   });
+  CheckRing();
 }
 
 bool LocalKeyring::DropUnnumbered(KeyId id) {
   constexpr int kReadsMin = 5;
-  const std::lock_guard lock(mutex_);
-  return std::erase_if(ring_.keys, [&](const NodeKey& key) {
-           return key.key->id() == id && id != ring_.sealing && key.opens_only &&
-                  key.missed >= kReadsMin && key.number == KeyLineage::kFirstNumber;
-         }) > 0;
+  const MutexLock lock(mutex_);
+  if (id == ring_.sealing) return false;
+  const size_t dropped = std::erase_if(ring_.keys, [id](const NodeKey& key) {
+    return key.key->id() == id && key.opens_only && key.missed >= kReadsMin &&
+           key.number == KeyLineage::kFirstNumber;
+  });
+  CheckRing();
+  return dropped > 0;
 }
 
 // Omits keys that the database has lost, so that members offer them again.
 std::vector<KeyId> LocalKeyring::KnownKeys() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<KeyId> ids = lineage_.ids();
-  std::erase_if(ids, [this](KeyId id) { return ring_.Find(id) == nullptr && !IsRemoved(id); });
+  std::erase_if(ids, [this](KeyId id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return ring_.Find(id) == nullptr && !IsRemoved(id);
+  });
   return ids;
 }
 
 uint64_t LocalKeyring::NumberOf(KeyId id) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return lineage_.RankOf(id).number;
 }
 
 bool LocalKeyring::MayPass(KeyId id) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const NodeKey* key = ring_.Find(id);
   return key != nullptr && MayLeave(*key);
 }
@@ -238,7 +249,7 @@ KekRef LocalKeyring::FindSecret(const KekId& id) const {
 
 std::string LocalKeyring::OfferTo(KeyId id, const KeyPeer& peer) const {
   if (peer.known.empty()) return Offer(id);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const NodeKey* key = ring_.Find(id);
   // A peer that knows the key but does not hold it has removed it.
   if (key == nullptr || !MayLeave(*key) || absl::c_linear_search(peer.known, id)) return {};
@@ -306,11 +317,12 @@ absl::Status LocalKeyring::TakePassed(std::string_view text, const Admit& admit)
   next.keys.push_back(std::move(taken));
   SOTTO_RETURN_IF_ERROR(Fit(&next));
   ring_ = std::move(next);
+  CheckRing();
   return absl::OkStatus();
 }
 
 std::vector<NodeKey> LocalKeyring::TakenKeys() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<NodeKey> taken;
   for (auto key = ring_.keys.rbegin(); key != ring_.keys.rend(); ++key) {
     if (key->provisional && !key->opens_only && key->wrapped.empty()) taken.push_back(*key);

@@ -22,6 +22,7 @@
 #include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/agent/keys/rotation/rotation_driver.h"
 #include "gossip/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "gossip/base/mutex.h"
 
 namespace sotto {
@@ -52,7 +53,8 @@ class LeakCleanup {
   absl::StatusOr<bool> RemoveDestroyed(const KeyRows& rows, KeyTable& table);
   // Orders the leaked keys destroyed once that is safe, and sends the order to the members.
   // Returns whether it is this node's turn. The work is then done only if `all` is not null.
-  bool Finish(const KeyRows& rows, const ClusterRows* all);
+  bool Finish(const KeyRows& rows, const ClusterRows* all)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
 
   // The hosts that are down, as this node or a member knows. A member that joined later has never
   // seen them.
@@ -81,7 +83,7 @@ class LeakCleanup {
   bool is_informing_ ABSL_GUARDED_BY(mutex_) = false;
   // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
   std::set<std::string> awaited_ ABSL_GUARDED_BY(mutex_);
-  KeyTimer timer_;  // only the key thread uses it
+  KeyTimer timer_ ABSL_GUARDED_BY(kKeyThread);
 };
 
 }  // namespace sotto

@@ -28,6 +28,7 @@
 #include "gossip/agent/keys/keyring/local_keyring.h"
 #include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/agent/keys/scheduling/key_thread_role.h"
 #include "gossip/agent/keys/status_log.h"
 #include "gossip/base/mutex.h"
 
@@ -75,13 +76,15 @@ class RotationDriver {
 
   // Does the step that is due. Returns the plan, with the step's failure in `blocked`; nothing
   // while this node waits for answers that may change it.
-  std::optional<RotationPlan> Drive(const ClusterRows& rows, KeyTable& table);
+  std::optional<RotationPlan> Drive(const ClusterRows& rows, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Whether this node has work that depends on the members' rows. Most members never have any.
-  bool NeedsAllMembers(const KeyRows& rows);
+  bool NeedsAllMembers(const KeyRows& rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Replaces Drive while NeedsAllMembers is false.
-  RotationPlan StandBy(const KeyRows& rows);
+  RotationPlan StandBy(const KeyRows& rows) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   // Applies another host's --retire-after to this table and to `rows`. DB_*.
-  absl::Status ApplyRetention(KeyRows* rows, KeyTable& table);
+  absl::Status ApplyRetention(KeyRows* rows, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
 
   // For an operator's command: adds a new key, or returns the prepared one. This node then drives
   // an automatic key.
@@ -121,44 +124,53 @@ class RotationDriver {
                               KeyTable::PrepareParams* params) const;
   absl::Status RemoveSpareKey(KeyTable& table, const std::string& actor);
   bool IsLessSafe(const KeyRow& key, const KeyRows& rows) const;
-  void Follow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyTable& table);
+  void Follow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyTable& table)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   absl::StatusOr<KeyTable::Prepared> AddKey(KeyTable table, KeyTable::PrepareParams params);
   // Why the table's newest key must be replaced; empty if it need not be.
   std::string WhyReplace(const KeyRows& rows) const;
   bool IsDueToFollow(const KeyRow& next, const ClusterRows& rows,
                      const std::vector<LivingMember>& living);
-  RotationPlan Plan(const ClusterRows& rows, const std::vector<LivingMember>& living);
+  RotationPlan Plan(const ClusterRows& rows, const std::vector<LivingMember>& living)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   std::optional<RotationPlan> PlanStale(const ClusterRows& rows,
-                                        const std::vector<LivingMember>& living, size_t rank);
-  bool IsTurnToReplace(const KeyRows& rows, size_t rank);
-  bool Leads(const KeyRows& rows, size_t rank);
+                                        const std::vector<LivingMember>& living, size_t rank)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  bool IsTurnToReplace(const KeyRows& rows, size_t rank) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  bool Leads(const KeyRows& rows, size_t rank) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   bool IsWorn() const;
-  bool DrivesNext(const KeyRow& next, size_t rank);
+  bool DrivesNext(const KeyRow& next, size_t rank) ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   std::vector<LivingMember> WithSettled(std::vector<LivingMember> living,
                                         const KeyRows& rows) const;
-  bool AsksFirst(const RotationPlan& plan, const KeyRows& rows);
+  bool AsksFirst(const RotationPlan& plan, const KeyRows& rows)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   absl::Status CheckSharedRows(const ClusterRows& rows, const std::vector<LivingMember>& living);
-  void NoteMembers(const std::vector<LivingMember>& living);
-  bool IsLearningMembers() const;
-  bool AsksBeforeSchedule(const KeyRows& rows, const std::vector<LivingMember>& living);
+  void NoteMembers(const std::vector<LivingMember>& living)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  bool IsLearningMembers() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
+  bool AsksBeforeSchedule(const KeyRows& rows, const std::vector<LivingMember>& living)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
   absl::Status DoStep(const RotationPlan& plan, const ClusterRows& rows,
                       const std::vector<LivingMember>& living, KeyTable& table);
-  void Announce(const KeyRows& rows, const std::vector<LivingMember>& living);
+  void Announce(const KeyRows& rows, const std::vector<LivingMember>& living)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(kKeyThread);
 
   const Parts parts_;
   const int64_t started_ms_ = parts_.env.SteadyMs();
   Mutex mutex_;
   std::optional<KeyId> made_ ABSL_GUARDED_BY(mutex_);  // the last key that this process made
 
-  // Only the key thread uses these.
-  KeyTimer stale_, prepared_, overdue_;
-  std::optional<int64_t> met_ms_;  // when another member was first seen live
-  uint64_t first_ask_ = 0;         // the question that a step waits for
-  bool has_asked_first_ = false;
-  bool has_asked_for_schedule_ = false;
-  std::optional<KeyId> retained_;  // ApplyRetention is done with it
-  std::optional<KeyId> settled_;   // this node has announced it
-  StatusLog follow_log_;
+  KeyTimer stale_ ABSL_GUARDED_BY(kKeyThread);
+  KeyTimer prepared_ ABSL_GUARDED_BY(kKeyThread);
+  KeyTimer overdue_ ABSL_GUARDED_BY(kKeyThread);
+  std::optional<int64_t> met_ms_
+      ABSL_GUARDED_BY(kKeyThread);                      // when another member was first seen live
+  uint64_t first_ask_ ABSL_GUARDED_BY(kKeyThread) = 0;  // the question that a step waits for
+  bool has_asked_first_ ABSL_GUARDED_BY(kKeyThread) = false;
+  bool has_asked_for_schedule_ ABSL_GUARDED_BY(kKeyThread) = false;
+  std::optional<KeyId> retained_ ABSL_GUARDED_BY(kKeyThread);  // ApplyRetention is done with it
+  std::optional<KeyId> settled_ ABSL_GUARDED_BY(kKeyThread);   // this node has announced it
+  StatusLog follow_log_ ABSL_GUARDED_BY(kKeyThread);
 };
 
 }  // namespace sotto
