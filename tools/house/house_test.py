@@ -250,7 +250,7 @@ class Purity(unittest.TestCase):
     def check(self, text):
         with tempfile.TemporaryDirectory() as root:
             os.makedirs(os.path.join(root, "gossip"))
-            for name, body in (("gossip/a.cc", text), ("sotto/node.h", "#define NODE 1\n")):
+            for name, body in (("gossip/a.cc", text), ("gossip/b.h", "#define NODE 1\n")):
                 with open(os.path.join(root, name), "w", encoding="utf-8") as file:
                     file.write(body)
             return purity.check_file("g++", root, "gossip/a.cc", ["gossip/a.cc"])
@@ -266,7 +266,7 @@ class Purity(unittest.TestCase):
             self.assertTrue(self.check(f"#include <{name}>\n"), name)
 
     def test_a_header_of_this_tree_outside_the_core_is_found(self):
-        self.assertTrue(self.check('#include "sotto/node.h"\n'))
+        self.assertTrue(self.check('#include "gossip/b.h"\n'))
 
     def test_a_file_that_does_not_compile_is_an_error_and_no_pass(self):
         with self.assertRaises(purity.CompileError):
