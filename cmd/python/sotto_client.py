@@ -1000,8 +1000,6 @@ class Client:
             connection = self._idle.pop()
         except IndexError:
             connection = _Connection(self._path, timeout)
-        if is_stream:
-            _STREAMS.add(connection)  # before it connects, because another thread may fork
         _retry(lambda: connection.request("POST", target, batch), ("API_BUSY",), timeout)
         count = 0
         if is_mixed:
@@ -1148,6 +1146,8 @@ class Client:
         if not isinstance(body, bytes):
             body = b"" if body is None else json.dumps(body).encode()
         connection, target = _Connection(self._path, timeout), quote(path, safe=string.punctuation)
+        if is_stream:
+            _STREAMS.add(connection)  # before it connects, because another thread may fork
         _retry(lambda: connection.request(method, target, body), ("API_BUSY",), timeout)
         return connection
 
