@@ -607,6 +607,7 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
       co_return nullptr;
     }
   }
+  const TlsContextRef presented = parts->trust.tls();
   const auto channel = DialedChannel(*parts, *std::move(socket), target);
   auto talk = std::make_shared<Conversation>(parts, channel, false);
   *status = co_await talk->Open(DialWait(*parts, target, target.handshake_timeout));
@@ -618,6 +619,11 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
   }
   if (talk->was_closed_at_offers() && !target.is_second_try && !parts->context.stopped()) {
     target.is_second_try = true;
+    co_return co_await Dial(parts, target, status);
+  }
+  // The node may have replaced the rejected certificate during the handshake.
+  if (ErrorCode(*status) == codes::kTlsRefusedRevoked && presented != parts->trust.tls() &&
+      !parts->context.stopped()) {
     co_return co_await Dial(parts, target, status);
   }
   // A stranger can send an alert during the handshake. Only a proven member is named.
@@ -638,13 +644,15 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
 awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target) {
   absl::StatusOr<tcp::socket> socket = co_await Connect(parts, target);
   if (!socket.ok()) co_return;
+  const TlsContextRef presented = parts->trust.tls();
   const auto channel = DialedChannel(*parts, *std::move(socket), target);
   const absl::Status handshake =
       co_await channel->Handshake(DialWait(*parts, target, target.handshake_timeout));
   if (handshake.ok()) {
     // In TLS 1.3, the server's verdict arrives after the client has finished its handshake.
     const absl::StatusOr<std::string> preamble = co_await channel->ReadPreamble();
-    if (ErrorCode(preamble.status()) == codes::kTlsRefusedRevoked) {
+    if (ErrorCode(preamble.status()) == codes::kTlsRefusedRevoked &&
+        presented == parts->trust.tls()) {
       parts->context.reporter().Refuse(preamble.status(), channel->peer().identity.name);
     }
   }

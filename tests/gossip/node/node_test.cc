@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <atomic>
+#include <boost/asio/io_context.hpp>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -286,6 +288,35 @@ TEST_F(NodeTest, ARevokedCertificateEndsMembershipAtOnce) {
   material.cert_pem = of_b.cert_pem;
   EXPECT_EQ("CERT_KEY_MISMATCH", ErrorCode(a->ReloadTls(material)));
   EXPECT_EQ(1u, Alive(*a));
+}
+
+// An agent would take such a refusal for the eviction of its new certificate.
+TEST_F(NodeTest, TheRejectionOfAReplacedCertificateIsNoRefusal) {
+  NodeOptions of_a = Options("a"), of_b = Options("b");
+  auto revoked = ::sotto::Certificate::FromPem(of_b.tls.cert_pem);
+  ASSERT_TRUE(revoked.ok());
+  auto crl = CreateRevocationList(authority_, {(*revoked)->SerialHex()}, now_ - 60, 86'400);
+  ASSERT_TRUE(crl.ok()) << Describe(crl.status());
+  boost::asio::io_context io_a, io_b;
+  of_a.io = &io_a;
+  of_b.io = &io_b;
+  of_a.tls.crl_pem = *crl;
+  auto a = Start(std::move(of_a));
+  of_b.join = {Address(*a)};
+  auto b = Start(std::move(of_b));
+  const auto run_until = [&](const std::function<bool()>& condition) {
+    return Eventually([&] {
+      io_b.poll();
+      io_a.poll();
+      return condition();
+    });
+  };
+  // b's loop runs first, so b has not read the rejection when it reloads.
+  ASSERT_TRUE(run_until([&] { return !a->Refusals().empty(); }));
+  EXPECT_EQ(a->Refusals().front().code, "CERT_REVOKED");
+  ASSERT_TRUE(b->ReloadTls(Options("b").tls).ok());
+  ASSERT_TRUE(run_until([&] { return Alive(*b) == 2; }));
+  EXPECT_EQ(std::ranges::count(b->Refusals(), "TLS_REFUSED_REVOKED", &Refusal::code), 0);
 }
 
 TEST_F(NodeTest, WorksOnIpv6) {
