@@ -7,7 +7,7 @@
 name: sotto
 
 x-node: &node
-  image: ${SOTTO_IMAGE:-sotto:0.9.0}
+  image: ${SOTTO_IMAGE:-sotto:0.10.0}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -36,7 +36,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: sotto
-          image: sotto:0.9.0
+          image: sotto:0.10.0
           restartPolicy: Always  # a sidecar starts before the application and stops after it
           securityContext: &restricted
             readOnlyRootFilesystem: true
@@ -63,7 +63,7 @@ spec:
             - {name: config, mountPath: /etc/sotto/conf.d, readOnly: true}
         # Your application can do this itself, through the API.
         - name: register
-          image: sotto:0.9.0
+          image: sotto:0.10.0
           command: [sotto, services, add, app, "8080"]
           securityContext: &application
             <<: *restricted
@@ -76,7 +76,7 @@ spec:
       containers:
         # Replace this with your application. Here, the pod that holds the lock prints events.
         - name: app
-          image: sotto:0.9.0
+          image: sotto:0.10.0
           command: [sotto, lock, app-leader, --, sotto, events, --follow]
           securityContext: *application
           env: *target

@@ -153,7 +153,7 @@ TEST_F(SottodTest, HelpShowsUsageExamplesAndExitCodes) {
   EXPECT_THAT(help.output, HasSubstr("Examples:\n  sottod --config"));
   EXPECT_THAT(help.output, HasSubstr("SIGUSR1"));
   EXPECT_THAT(help.output, HasSubstr("75: temporary failure, try again later"));
-  EXPECT_EQ(RunToEnd({"--version"}).output, "sottod 0.9.0\n");
+  EXPECT_EQ(RunToEnd({"--version"}).output, "sottod 0.10.0\n");
 }
 
 TEST_F(SottodTest, AWrongCommandLineIsExit2) {
@@ -212,8 +212,8 @@ TEST_F(SottodTest, OneNodeAloneFromStartToEnd) {
     EXPECT_EQ(reply.status, 200) << target;
     EXPECT_EQ(CheckAnswer(reply.body), "") << target;
   }
-  EXPECT_THAT(node->Output(), HasSubstr(" version=0.9.0\n"));
-  EXPECT_THAT(http.Get("/v1/members").body, HasSubstr(R"("version":"0.9.0")"));
+  EXPECT_THAT(node->Output(), HasSubstr(" version=0.10.0\n"));
+  EXPECT_THAT(http.Get("/v1/members").body, HasSubstr(R"("version":"0.10.0")"));
   node->Signal(SIGTERM);
   EXPECT_EQ(node->WaitForExit(), 0) << node->Output();
   EXPECT_NE(access(socket_.c_str(), F_OK), 0);
