@@ -21,6 +21,8 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/agent/keys/database/table_orders.h"
+#include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 #include "store/cluster_key.h"
@@ -157,6 +159,21 @@ absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context) {
                   "do", "Stop the node, run this command again, then start the node.");
 }
 
+// The node would replace such a key at once.
+absl::Status CheckNotDestroyed(const Context& context, KeyId id) {
+  SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+  if (ReadStoredLabels(config.node.state_dir).Judge(id) != KeyMark::kDestroyed) {
+    return absl::OkStatus();
+  }
+  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
+                             "the key " + ToString(id) +
+                                 " may have leaked, because it is older than the last `sotto keys "
+                                 "rotate --now`. Nothing was changed"),
+                  "do",
+                  "Run `sotto keys export --to FILE` here, and import that key on the hosts that "
+                  "still use the old one.");
+}
+
 // The host gives up its own key for that of the others.
 absl::StatusOr<StoredKey> ReplaceKey(Context& context, const KeysFilesFlags& flags,
                                      UsedStore& store, const ClusterKeyRef& key,
@@ -165,11 +182,13 @@ absl::StatusOr<StoredKey> ReplaceKey(Context& context, const KeysFilesFlags& fla
   const bool was_removed = same != nullptr && same->state == KeyState::kRemoved;
   std::unique_ptr<NodeState> memory;
   if (was_removed && flags.store.store.empty()) {
+    SOTTO_RETURN_IF_ERROR(CheckNotDestroyed(context, key->id()));
     SOTTO_ASSIGN_OR_RETURN(memory, OpenMemory(context));
   }
+  KeyTable table = WithImportedKey(*store.table, target.policy, key);
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared replaced,
-                         store.table->Replace(target.policy, KeyTable::ReplaceReason::kImport,
-                                              {key, kOldKeyStaysMs, LocalActor()}));
+                         table.Replace(target.policy, KeyTable::ReplaceReason::kImport,
+                                       {key, kOldKeyStaysMs, LocalActor()}));
   if (memory != nullptr) SOTTO_RETURN_IF_ERROR(memory->AcceptRollbackTo(replaced.generation));
   const std::optional<KekId> kek = target.policy.keks == nullptr
                                        ? std::nullopt
