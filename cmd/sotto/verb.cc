@@ -39,10 +39,10 @@ void RefuseSecretAsPath(CLI::Option* option, const std::string& type) {
   }));
 }
 
-// With extra arguments allowed, CLI11 reads "[fd00::1]" as a list and removes the brackets.
+// Each use of the option takes one value, so that the next word stays an argument of the command.
+// With extra arguments allowed, CLI11 also reads "[fd00::1]" as a list and removes the brackets.
 void TakeListValues(CLI::Option* option) {
-  constexpr int kValuesMax = 100'000;
-  option->expected(1, kValuesMax)->allow_extra_args(false);
+  option->expected(1)->allow_extra_args(false);
   option->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
 }
 

@@ -171,6 +171,14 @@ TEST_F(Golden, AQueryPrintsAnswersAndSaysWhoWasSilent) {
   EXPECT_EQ(Ask({"query", "load", "--relay", "6"}).exit, 2);
 }
 
+TEST_F(Golden, ARepeatableOptionDoesNotTakeTheNextArgument) {
+  daemon_.AnswerStream("POST /v1/query", {Reply("gw-1", false, "done"), Summary(1, 1, 1, "")});
+  const RunResult result = Ask({"query", "--node", "gw-1", "deploy", "v2"});
+  EXPECT_EQ(result.exit, 0) << result.err;
+  EXPECT_TRUE(daemon_.requests().back().body.starts_with(R"({"name":"deploy","names":["gw-1"],)"))
+      << daemon_.requests().back().body;
+}
+
 TEST_F(Golden, AQueryThatNobodyHasAnythingToSayToIsTold) {
   FakeDaemon daemon(dir_.File("q"));
   daemon.AnswerStream("POST /v1/query", {Reply("gw-1", false, ""), Summary(1, 1, 1, "")});
