@@ -97,7 +97,7 @@ constexpr CodeInfo kKeysPages[] = {
      "other hosts can connect, a firewall probably rejects this host's connections.",
      "Check the host, port or socket in store.url, and run `nc -vz HOST PORT` on the affected "
      "host. `ss -ltn` on the server lists its listening ports."},
-    {"DB_TABLE_MISSING", "The database has no Systems table, where sotto stores the cluster key.",
+    {"DB_TABLE_MISSING", "The database lacks a table that sotto needs, such as Systems.",
      "The database belongs to another application, has not been initialized, or has lost its "
      "tables.",
      "Check store.url. To let the node create the table, set store.create = true. If the tables "
