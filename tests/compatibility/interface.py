@@ -36,7 +36,8 @@ CHANGES = (
     "wait --members 2 --key-agreed", "tags set zone=a --persist", "tags unset zone --persist",
     "invite --group api --valid 1d --allow service:api",
     "invite --group api --allow service:api,lock:api --no-token", "topic publish news hello",
-    "lock cron --every 1m -- true", "store take-over")
+    "lock cron --every 1m -- true", "store take-over", "invite d --host-group api",
+    "invite d --no-group")
 # Each runs with JSON and with TSV.
 READS = (
     "status", "members", "members show b", "tags", "events", "reach", "ping b --count 1",
@@ -44,7 +45,7 @@ READS = (
     "kek ls", "certs", "certs ls --dir ca", "certs show ca/ca.crt", "ca status", "invite --list",
     "state ls", "state get color", "services", "services local", "owner key --service web",
     "lock ls", "lock voters", "config show", "config check", "explain", "explain CERT_EXPIRED",
-    "version", "invite --rules", "state set color blue", "vip ls")
+    "version", "invite --rules", "state set color blue", "vip ls", "state ls sotto/last-run/")
 # These can fail for a moment on a busy machine, so they repeat until they succeed.
 PROBES = ("status", "reach", "ping b --count 1", "query load", "keys status")
 FAILURES = (
@@ -52,7 +53,8 @@ FAILURES = (
     "state get nothing", "state set color red --if-version 1", "services rm nothing",
     "services pass web", "owner key --service nothing", "lock job --no-wait -- true",
     "lock other -- false", "keys import --from missing", "certs show ./missing.crt",
-    "wait --members 9 --timeout 2s", "check --members-min 9")
+    "wait --members 9 --timeout 2s", "check --members-min 9",
+    "invite d --host-group nothing", "store take-over --compromised")
 USAGE_ERRORS = ("no-such-command", "members --no-such-option", "forget")
 LAST_CHANGES = (
     "forget b", "invite --end", "evict b --keep-key", "invite --group api --unlimited",
@@ -128,6 +130,14 @@ def missing_facts(recorded: set[Fact], current: set[Fact]) -> set[Fact]:
     fields = set(map(as_null, current))
     return {fact for fact in recorded - current
             if fact not in fields and as_null(fact) not in current}
+
+
+def captured_variables(recorded: set[Fact], current: set[Fact]) -> set[Fact]:
+    """The released variables that another released command has begun to read."""
+    subjects, names = {subject for subject, _ in recorded}, {name for _, name in recorded}
+    return {(subject, name) for subject, name in current - recorded
+            if subject.startswith("options") and subject in subjects
+            and name.startswith("SOTTO_") and name in names}
 
 
 class Recorder:
@@ -245,9 +255,12 @@ def record(programs: Programs) -> set[Fact]:
 
 def main(version: str, directory: str) -> None:
     facts = record(Programs.at(os.path.abspath(directory)))
+    earlier: set[Fact] = set()
     for path in HERE.glob("released/*.txt"):
         if list(map(int, path.stem.split("."))) < list(map(int, version.split("."))):
-            facts -= read_facts(path)
+            earlier |= read_facts(path)
+    # A command must ignore a captured variable. interface_test.py checks only unrecorded ones.
+    facts -= earlier | captured_variables(earlier, facts)
     (HERE / f"released/{version}.txt").write_text(format_facts(facts))
 
 

@@ -21,11 +21,8 @@ class InterfaceTest(unittest.TestCase):
         self.assertFalse(bool(missing), "changed or removed:\n" + interface.format_facts(missing))
 
         # A script may already set such a variable for another command.
-        subjects, names = map(set, zip(*recorded))
-        captured = {(subject, name) for subject, name in current - recorded
-                    if subject.startswith("options") and subject in subjects
-                    and name.startswith("SOTTO_") and name in names}
-        captured = {pair for pair in captured if not self.ignores_switch(recorded, *pair)}
+        captured = {pair for pair in interface.captured_variables(recorded, current)
+                    if not self.ignores_switch(recorded, *pair)}
         self.assertEqual(captured, set(), "a released command now reads another's variable")
 
     def ignores_switch(self, recorded, subject, variable):
