@@ -6,10 +6,12 @@ used unedited, and name nothing of the machine that made them. It needs root.
 
 import contextlib
 import ctypes
+import http.server
 import pathlib
 import socket
 import struct
 import subprocess
+import threading
 import time
 from collections.abc import Iterator, Sequence
 
@@ -19,6 +21,7 @@ from source_tree import ROOT
 
 STORED = ROOT / "tests/compatibility/stored"
 SITE = pathlib.Path("/run/site")
+CHECK_PORT = 8081
 _CLOCK = SITE.parent / "clock"
 _CLONE_NEWNS, _CLONE_NEWUTS = 0x20000, 0x4000000
 
@@ -66,6 +69,25 @@ class SiteCluster(Cluster):
         """Returns the fencing token."""
         return int(self.run(node, "lock", name, "--ttl", "2s", "--wait", "100s", "--",
                             "printenv", "SOTTO_LOCK_TOKEN"))
+
+
+@contextlib.contextmanager
+def checked_service(host: Host) -> Iterator[list[str]]:
+    """Passes every HTTP check at CHECK_PORT, and collects the requested paths."""
+    paths: list[str] = []
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            paths.append(self.path)
+            self.send_response_only(200)
+            self.end_headers()
+
+    with http.server.ThreadingHTTPServer((host.address, CHECK_PORT), Handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield paths
+        finally:
+            server.shutdown()
 
 
 @contextlib.contextmanager

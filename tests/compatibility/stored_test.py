@@ -22,7 +22,7 @@ from side_by_side import load_tests  # noqa: E402, F401
 from source_tree import ROOT  # noqa: E402
 from stored_report import OWN, SHARED, lost_rows  # noqa: E402
 from stored_site import (  # noqa: E402
-    SITE, STORED, SiteCluster, enter_site, set_clock, site_database)
+    SITE, STORED, SiteCluster, checked_service, enter_site, set_clock, site_database)
 from waiting import Failure, wait_for  # noqa: E402
 
 VERSIONS = sorted(path.name.removesuffix(".tar.xz") for path in STORED.glob("*.tar.xz"))
@@ -123,6 +123,41 @@ class Fixture(unittest.TestCase):
             if "token" in self.stored:
                 cluster.join("n", self.stored["token"])
                 cluster.wait_for_members()
+            if "limited_token" in self.stored:
+                cluster.join("r", self.stored["limited_token"])
+                cluster.wait_for_members()
+                self.assertEqual(cluster.data("a", "members", "show", "r")["allow"],
+                                 self.stored["nodes"]["w"]["members show NODE"][0]["allow"])
+
+    def open_split(self) -> None:
+        with self.unpacked("split") as cluster:
+            with checked_service(cluster.host("b")) as paths:
+                cluster.start("a")
+                wait_for("a repeats the check of b", lambda: self.stored["check"] in paths,
+                         details=cluster.log_tails)
+                cluster.kill("a")
+            cluster.start("b")
+            wait_for("b runs its queued events",
+                     lambda: cluster.log("deploys").split() == self.stored["queued"],
+                     details=lambda: cluster.log("deploys"))
+            # Only a knows when the token was revoked, and only b knows when it was used.
+            cluster.start("a")
+            eviction = f"evicted the host that joined as {self.stored['late_host']} "
+            wait_for("b evicts the late host", lambda: eviction in cluster.run("b", "events"),
+                     details=cluster.log_tails)
+
+    def open_take_overs(self) -> None:
+        with self.unpacked("taken-over") as cluster:
+            # The command accepts the recorded CA only because a take-over has recorded it.
+            self.assertIn("That key is stolen", cluster.local(
+                "b", "--config", cluster.config("b"), "store", "take-over", "--compromised",
+                "--yes", with_stderr=True))
+        with self.unpacked("compromised") as cluster:
+            cluster.start("b")
+            wait_for("b notes the stolen key",
+                     lambda: "KEY_NOT_DESTROYED" in cluster.attempt("b", "-o", "json",
+                                                                    "status").stdout,
+                     details=cluster.log_tails)
 
     def open_postgres(self):
         with site_database() as server:
@@ -144,6 +179,10 @@ class EachRelease(Fixture):
         self.enter(version)
         self.open_sqlite()
         self.open_postgres()
+        if "split" in self.record:
+            self.open_split()
+        if "taken-over" in self.record:
+            self.open_take_overs()
 
 
 for stored in VERSIONS:
