@@ -21,7 +21,6 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/agent/keys/database/table_orders.h"
 #include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
@@ -148,30 +147,23 @@ absl::StatusOr<std::unique_ptr<UsedStore>> OpenUsed(const StoreTarget& target) {
 }
 
 // What the node of this configuration remembers of removed keys. Null where no node ran here yet.
-absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context) {
+// The node must be stopped, because it would reject the key for the reason `why`.
+absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context, const std::string& why) {
   SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
   if (!StateDirectory(config.node.state_dir).Has(StateFile::kNodeState)) return nullptr;
   auto state = NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name);
   if (ErrorCode(state.status()) != codes::kStateInUse) return state;
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
-                             "this key was removed from this host earlier, and the running node "
-                             "would keep rejecting it"),
-                  "do", "Stop the node, run this command again, then start the node.");
+  const absl::Status refusal = CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
+                                          "the running node would reject this key");
+  return WithLine(WithLine(refusal, "why", why), "do",
+                  "Stop the node, run this command again, then start the node.");
 }
 
-// The node would replace such a key at once.
-absl::Status CheckNotDestroyed(const Context& context, KeyId id) {
-  SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
-  if (ReadStoredLabels(config.node.state_dir).Judge(id) != KeyMark::kDestroyed) {
-    return absl::OkStatus();
-  }
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
-                             "the key " + ToString(id) +
-                                 " may have leaked, because it is older than the last `sotto keys "
-                                 "rotate --now`. Nothing was changed"),
-                  "do",
-                  "Run `sotto keys export --to FILE` here, and import that key on the hosts that "
-                  "still use the old one.");
+// Whether the node lacks a label which shows that the key is newer than each closed leak order.
+// Only a starting node waits for a member to send that label.
+bool MayPredateLeak(const Context& context, KeyId id) {
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  return config.ok() && ReadStoredLabels(config->node.state_dir).Judge(id) == KeyMark::kDestroyed;
 }
 
 // The host gives up its own key for that of the others.
@@ -181,15 +173,24 @@ absl::StatusOr<StoredKey> ReplaceKey(Context& context, const KeysFilesFlags& fla
   const KeyRow* same = store.rows.Find(key->id());
   const bool was_removed = same != nullptr && same->state == KeyState::kRemoved;
   std::unique_ptr<NodeState> memory;
-  if (was_removed && flags.store.store.empty()) {
-    SOTTO_RETURN_IF_ERROR(CheckNotDestroyed(context, key->id()));
-    SOTTO_ASSIGN_OR_RETURN(memory, OpenMemory(context));
+  const bool needs_label = flags.store.store.empty() && MayPredateLeak(context, key->id());
+  const std::string doubt = "The key may be older than this host's last `sotto keys rotate --now`.";
+  if (needs_label || (was_removed && flags.store.store.empty())) {
+    SOTTO_ASSIGN_OR_RETURN(
+        memory,
+        OpenMemory(context, needs_label ? doubt : "The key was removed from this host earlier."));
   }
-  KeyTable table = WithImportedKey(*store.table, target.policy, key);
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared replaced,
-                         table.Replace(target.policy, KeyTable::ReplaceReason::kImport,
-                                       {key, kOldKeyStaysMs, LocalActor()}));
-  if (memory != nullptr) SOTTO_RETURN_IF_ERROR(memory->AcceptRollbackTo(replaced.generation));
+                         store.table->Replace(target.policy, KeyTable::ReplaceReason::kImport,
+                                              {key, kOldKeyStaysMs, LocalActor()}));
+  if (was_removed && memory != nullptr) {
+    SOTTO_RETURN_IF_ERROR(memory->AcceptRollbackTo(replaced.generation));
+  }
+  if (needs_label) {
+    context.Note(doubt +
+                 " Start the node while it can reach a member that uses the key. Unless that "
+                 "member shows that the key is newer, the node replaces it after a few seconds.");
+  }
   const std::optional<KekId> kek = target.policy.keks == nullptr
                                        ? std::nullopt
                                        : std::optional(target.policy.keks->active()->id());

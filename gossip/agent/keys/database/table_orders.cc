@@ -108,21 +108,6 @@ absl::Status CheckKeyAtStart(const LocalKeyring& keyring, const std::string& sta
                                  "database was probably restored from an old backup"));
 }
 
-KeyTable WithImportedKey(const KeyTable& table, const KeyPolicy& policy, const ClusterKeyRef& key) {
-  return table.With([cluster = table.cluster(), policy, key](SqlTransaction& transaction,
-                                                             const KeyRows& rows,
-                                                             bool is_locked) -> absl::Status {
-    if (!is_locked || rows.Find(key->id()) != nullptr) return absl::OkStatus();
-    TableKeys keys = KeysOfTable(rows, LocalKeyring({cluster, "", policy, {}}, {}), {});
-    KeyLabels labels = WithAddedKeys(VerifyLabels(rows.labels, keys.secrets), keys);
-    if (labels.leaks.empty()) return absl::OkStatus();
-    keys.ids.insert(key->id());
-    SOTTO_ASSIGN_OR_RETURN(keys.secrets[key->id()], HandOverSecret(*key));
-    labels.keys[key->id()].leaks = labels.FreshLabel().leaks;
-    return WriteLabelsRow(transaction, cluster, EncodeLabels(labels.For(keys.ids), keys.secrets));
-  });
-}
-
 KeyTable TableOrders::Attach(const KeyTable& table, IfForeign if_foreign) {
   return table.With(
       [this, if_foreign](SqlTransaction& transaction, const KeyRows& rows, bool is_locked) {

@@ -29,12 +29,6 @@ namespace sotto {
 absl::Status CheckKeyAtStart(const LocalKeyring& keyring, const std::string& state_dir,
                              const KeyTable& table);
 
-// The same table, for an operator who replaces its key with that of the other members. If the table
-// has never held `key`, the change labels it as newer than the table's leak orders. The node would
-// otherwise reject the key before a member could send its real label. The label covers no eviction,
-// because a node can use an exposed key.
-KeyTable WithImportedKey(const KeyTable& table, const KeyPolicy& policy, const ClusterKeyRef& key);
-
 class TableOrders {
  public:
   // What a write does if the table has evictions that no trusted CA signed.
