@@ -266,18 +266,23 @@ ChainVerdict CheckStrength(STACK_OF(X509) * chain) {
 
 // BoringSSL skips a copy of an intermediate that may not sign certificates, and takes a later one.
 // OpenSSL takes the first copy, and refuses the chain.
-bool SkippedIssuer(X509* x509, const X509* issuer, STACK_OF(X509) * shown) {
-  bool skipped = false;
-  for (X509* candidate : shown) {
-    if (candidate == issuer) return skipped;
-    skipped |= X509_check_issued(candidate, x509) == X509_V_ERR_KEYUSAGE_NO_CERTSIGN;
+bool SkippedIssuer(X509* x509, const X509* issuer, STACK_OF(X509) * trusted,
+                   STACK_OF(X509) * shown) {
+  // Both libraries prefer an anchor. The same object can also be in `shown`.
+  for (const X509* anchor : trusted) {
+    if (anchor == issuer) return false;
   }
-  return false;  // the issuer is an anchor, which both libraries prefer
+  for (X509* candidate : shown) {
+    if (candidate == issuer) break;
+    if (X509_check_issued(candidate, x509) == X509_V_ERR_KEYUSAGE_NO_CERTSIGN) return true;
+  }
+  return false;
 }
 
 // Only for a chain that the library has accepted. Anyone can forge names that are slow to check.
 // `shown` has the peer's certificates, the valid ones first.
-ChainVerdict CheckMissingRules(STACK_OF(X509) * chain, STACK_OF(X509) * shown) {
+ChainVerdict CheckMissingRules(STACK_OF(X509) * chain, STACK_OF(X509) * trusted,
+                               STACK_OF(X509) * shown) {
   const int count = CountOf(chain);
   int cas_below = 0;
   for (int i = 0; i < count; ++i) {
@@ -287,7 +292,7 @@ ChainVerdict CheckMissingRules(STACK_OF(X509) * chain, STACK_OF(X509) * shown) {
     if (const int error = CheckExtensions(x509); error != X509_V_OK) return {error, i};
     if (i == 0 && HasOldCaMark(x509)) return {X509_V_ERR_INVALID_PURPOSE, i};
     if (i > 0 && X509_check_ca(x509) == 0) return {X509_V_ERR_INVALID_CA, i};
-    if (i > 0 && SkippedIssuer(sk_X509_value(chain, i - 1), x509, shown)) {
+    if (i > 0 && SkippedIssuer(sk_X509_value(chain, i - 1), x509, trusted, shown)) {
       return {X509_V_ERR_INVALID_CA, i};
     }
     if (IsSelfSignedUnclear(x509, is_anchor)) return {X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, i};
@@ -380,7 +385,7 @@ int VerifyServerChain(X509_STORE_CTX* context, int64_t now_unix_s) {
   if (error != X509_V_OK) return ExplainByDates(error, chain, invalid, now_unix_s);
   if (!IsForServers(chain)) return X509_V_ERR_INVALID_PURPOSE;
   if (const ChainVerdict strength = CheckStrength(chain); strength.is_weak) return strength.error;
-  return CheckMissingRules(chain, shown_stack.get()).error;
+  return CheckMissingRules(chain, trusted_stack.get(), shown_stack.get()).error;
 }
 
 }  // namespace
@@ -395,7 +400,8 @@ ChainVerdict VerifyByRules(X509_STORE_CTX* context, std::span<const CertificateR
   STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context);
   // As with OpenSSL, weakness is reported before a bad signature or date.
   if (const ChainVerdict strength = CheckStrength(chain); strength.is_weak) return strength;
-  return library.error == X509_V_OK ? CheckMissingRules(chain, shown_stack.get()) : library;
+  if (library.error != X509_V_OK) return library;
+  return CheckMissingRules(chain, trusted_stack.get(), shown_stack.get());
 }
 
 bool IsReplacedRule(int error) {
