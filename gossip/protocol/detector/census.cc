@@ -47,12 +47,15 @@ bool Census::EndRound(Instant now, const Heard& heard, size_t known) {
   const size_t votes = heard.members - heard.ephemeral;
   const bool most =
       heard.members * 4 >= asked_.size() * 3 && votes * 4 >= voters_ * 3 && heard.answers;
-  if (!most && ++round_ < kRounds) return false;
   // Scale the sample to the members alive at the start. Some may have been declared dead since.
   const size_t reached = (counts_self_ ? 1 : 0) + (voters_ == 0 ? 0 : living_ * votes / voters_);
+  const bool is_few = (reached + heard.arrivals) * 2 < known;
+  // More rounds could only add answers, and would keep the node in the minority meanwhile.
+  const bool ends_minority = few_answer_ && !is_few && heard.answers;
+  if (!most && !ends_minority && ++round_ < kRounds) return false;
   Close();
   is_unanswered_ = heard.anybody && !heard.answers;
-  few_answer_ = (reached + heard.arrivals) * 2 < known;
+  few_answer_ = is_few;
   if (few_answer_) after_ = now + kAgain;
   return true;
 }

@@ -151,6 +151,20 @@ TEST(Census, RetriesBeforeConcludingThatItIsInTheMinority) {
   EXPECT_EQ(census.after(), kStart + Census::kAgain);
 }
 
+TEST(Census, WithdrawsTheMinorityAsSoonAsAMajorityAnswers) {
+  Census census(kStart);
+  census.Begin(kStart, 7, Numbers(4), 4);
+  while (!census.EndRound(kStart, {}, 5)) {
+  }
+  ASSERT_TRUE(census.few_answer());
+  census.Begin(census.after(), 8, Numbers(4), 4);
+  const Instant now = census.began();
+  EXPECT_FALSE(census.EndRound(now, {.members = 1, .anybody = true, .answers = true}, 5));
+  EXPECT_FALSE(census.EndRound(now, {.members = 2, .anybody = true, .answers = false}, 5));
+  EXPECT_TRUE(census.EndRound(now, {.members = 2, .anybody = true, .answers = true}, 5));
+  EXPECT_FALSE(census.few_answer());
+}
+
 TEST(Census, TriesStreamsOnceNobodyAnswersByDatagram) {
   Census census(kStart);
   census.Begin(kStart, 7, Numbers(8), 8);
