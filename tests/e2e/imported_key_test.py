@@ -1,5 +1,6 @@
 """`sotto keys import --replace` brings back a locked-out host, and never undoes a lock-out."""
 
+import functools
 import unittest
 
 from local_cluster import Cluster, call_api, temporary_directory
@@ -30,15 +31,16 @@ class ImportedKeyTest(unittest.TestCase):
         path = self.nodes.folder + "/copied.key"
         exported = self.keys(source, "export", "--to", path)
         self.assertEqual(exported.returncode, 0, exported.stderr)
-        return lambda: self.keys(target, "import", "--replace", "--yes", "--from", path)
+        return functools.partial(self.keys, target, "import", "--replace", "--yes", "--from", path)
 
     def test_the_advice_brings_the_host_back(self):
         key = self.key("a")
         self.nodes.start("c")
         run_import = self.copy_key("a", "c")
-        refused = run_import()
-        self.assertEqual(refused.returncode, 5, refused.stderr)
-        self.assertIn("Stop the node, run this command again", refused.stderr)
+        own_store = f"sqlite:{next(self.nodes.home('c').rglob('sotto.db'))}"
+        for refused in (run_import(), run_import("--store", own_store)):
+            self.assertEqual(refused.returncode, 5, refused.stderr)
+            self.assertIn("Stop the node, run this command again", refused.stderr)
         self.nodes.stop("c")
         imported = run_import()
         self.assertEqual(imported.returncode, 0, imported.stderr)

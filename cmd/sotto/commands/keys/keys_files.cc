@@ -148,8 +148,8 @@ absl::StatusOr<std::unique_ptr<UsedStore>> OpenUsed(const StoreTarget& target) {
 
 // What the node of this configuration remembers of removed keys. Null where no node ran here yet.
 // The node must be stopped, because it would reject the key for the reason `why`.
-absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context, const std::string& why) {
-  SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(const Config& config,
+                                                      const std::string& why) {
   if (!StateDirectory(config.node.state_dir).Has(StateFile::kNodeState)) return nullptr;
   auto state = NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name);
   if (ErrorCode(state.status()) != codes::kStateInUse) return state;
@@ -159,26 +159,31 @@ absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(Context& context, const st
                   "Stop the node, run this command again, then start the node.");
 }
 
+// Whether the configured node takes its keys from `target`, which --store can also name.
+bool UsesStore(const Config& config, const StoreTarget& target) {
+  return config.node.cluster == target.cluster && WholeStoreUrl(config.store.url) == target.url;
+}
+
 // Whether the node lacks a label which shows that the key is newer than each closed leak order.
-// Only a starting node waits for a member to send that label.
-bool MayPredateLeak(const Context& context, KeyId id) {
-  const absl::StatusOr<Config> config = LoadSettings(context);
-  return config.ok() && ReadStoredLabels(config->node.state_dir).Judge(id) == KeyMark::kDestroyed;
+// Only a starting node gives a member a few seconds to send that label.
+bool MayPredateLeak(const Config& config, KeyId id) {
+  return ReadStoredLabels(config.node.state_dir).Judge(id) == KeyMark::kDestroyed;
 }
 
 // The host gives up its own key for that of the others.
-absl::StatusOr<StoredKey> ReplaceKey(Context& context, const KeysFilesFlags& flags,
-                                     UsedStore& store, const ClusterKeyRef& key,
+absl::StatusOr<StoredKey> ReplaceKey(Context& context, UsedStore& store, const ClusterKeyRef& key,
                                      const StoreTarget& target) {
   const KeyRow* same = store.rows.Find(key->id());
   const bool was_removed = same != nullptr && same->state == KeyState::kRemoved;
   std::unique_ptr<NodeState> memory;
-  const bool needs_label = flags.store.store.empty() && MayPredateLeak(context, key->id());
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  const bool is_own_store = config.ok() && UsesStore(*config, target);
+  const bool needs_label = is_own_store && MayPredateLeak(*config, key->id());
   const std::string doubt = "The key may be older than this host's last `sotto keys rotate --now`.";
-  if (needs_label || (was_removed && flags.store.store.empty())) {
+  if (needs_label || (was_removed && is_own_store)) {
     SOTTO_ASSIGN_OR_RETURN(
         memory,
-        OpenMemory(context, needs_label ? doubt : "The key was removed from this host earlier."));
+        OpenMemory(*config, needs_label ? doubt : "The key was removed from this host earlier."));
   }
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared replaced,
                          store.table->Replace(target.policy, KeyTable::ReplaceReason::kImport,
@@ -254,7 +259,7 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
   if (is_file && (flags.replace || is_deleted)) {
     SOTTO_RETURN_IF_ERROR(
         ConsentToReplace(context, flags, target, ToString(key->id()), !flags.replace));
-    return ReplaceKey(context, flags, *used, key, target);
+    return ReplaceKey(context, *used, key, target);
   }
   bool is_written = false;
   if (used == nullptr) {
