@@ -106,17 +106,23 @@ void DatagramPath::ReceivePacket(const Endpoint& from, const StatementRef& sende
   packet.messages = std::move(wire.messages);
   if (wire.clock != 0) clocks_.Learn(ReadClocks(), sender->subject, packet, wire.clock);
   // A sender that knows only this node's former process could not open a challenge.
-  if (const Endpoint* address = AddressOf(*sender); address != nullptr && !to_former) {
-    const std::optional<Ping> challenge =
-        context_.reached().NoteReceived(SteadyNow(), sender->subject, *address, from, packet);
-    if (challenge) Send(*sender, EncodePacket({{*challenge}, {}}), false);
-  }
+  if (!to_former) CheckAddress(from, *sender, packet);
   std::vector<Hash256> missing;
   packet.statements = Verify(from, *sender, wire.statements, &missing);
   const Source source{sender->subject, sender->alive->boot_id, to_former};
   context_.protocol().HandlePacket(SteadyNow(), source, packet);
   SendCertificates(*sender, wire.want_certificates);
   if (!missing.empty()) RequestCertificates(*sender, missing);
+}
+
+void DatagramPath::CheckAddress(const Endpoint& from, const Statement& sender,
+                                const Packet& packet) {
+  if (!context_.reached().NeedsPackets(sender.subject)) return;
+  const Endpoint* address = AddressOf(sender);
+  if (address == nullptr) return;
+  const std::optional<Ping> challenge =
+      context_.reached().NoteReceived(SteadyNow(), sender.subject, *address, from, packet);
+  if (challenge) Send(sender, EncodePacket({{*challenge}, {}}), false);
 }
 
 std::vector<StatementRef> DatagramPath::Verify(const Endpoint& from, const Statement& sender,

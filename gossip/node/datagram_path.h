@@ -67,6 +67,8 @@ class DatagramPath {
                     std::span<const uint8_t> plaintext);
   void ReceivePacket(const Endpoint& from, const StatementRef& sender, bool to_former,
                      std::span<const uint8_t> plaintext);
+  // Sends or completes a challenge of the sender's address; see reached_addresses.h.
+  void CheckAddress(const Endpoint& from, const Statement& sender, const Packet& packet);
   // Returns the valid statements, and adds the certificates that others need to `missing`.
   std::vector<StatementRef> Verify(const Endpoint& from, const Statement& sender,
                                    const std::vector<std::string>& statements,

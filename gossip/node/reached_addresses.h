@@ -31,6 +31,8 @@ class ReachedAddresses {
   // must send there, if `packet` is from that address and the member is not reached there.
   std::optional<Ping> NoteReceived(Instant now, const std::string& member, const Endpoint& address,
                                    const Endpoint& from, const Packet& packet);
+  // False if NoteReceived would do nothing until the member offers a service.
+  bool NeedsPackets(const std::string& member) const { return !unchallenged_.contains(member); }
   // Returns true if the member has begun to offer a service, and a challenge to it was left out.
   bool NoteState(const StateDocument& document);
   // Returns a ping that the caller must send to `address`, unless one is open or has succeeded.

@@ -46,10 +46,13 @@ TEST_F(ReachedAddressesTest, OnlyTheMembersAckOfItsChallengeCounts) {
 }
 
 TEST_F(ReachedAddressesTest, AMemberIsChallengedOnlyOnceItOffersAService) {
+  EXPECT_TRUE(reached_.NeedsPackets("c"));
   EXPECT_FALSE(ReceiveAck("c", own_, 7));
   EXPECT_FALSE(NoteState("c", "color"));
+  EXPECT_FALSE(reached_.NeedsPackets("c"));
   EXPECT_FALSE(ReceiveAck("c", own_, 8));
   EXPECT_TRUE(NoteState("c", "_sotto/service/web"));
+  EXPECT_TRUE(reached_.NeedsPackets("c"));
   ReceiveAck("c", own_, reached_.Challenge(now_, "c", own_).value().nonce);
   EXPECT_TRUE(reached_.AddressOf("c"));
 }
