@@ -13,7 +13,7 @@ DatagramBatch& DatagramBatch::Mine() {
 }
 
 size_t DatagramBatch::Receive(int socket) {
-  for (size_t i = 0; i < kDatagramsMax; ++i) {
+  for (size_t i = 0; i < unprepared_; ++i) {
     parts_[i] = {buffers_[i].data(), buffers_[i].size()};
     messages_[i] = {};
     messages_[i].msg_hdr.msg_name = &senders_[i];
@@ -22,7 +22,9 @@ size_t DatagramBatch::Receive(int socket) {
     messages_[i].msg_hdr.msg_iovlen = 1;
   }
   const int received = recvmmsg(socket, messages_.data(), kDatagramsMax, MSG_DONTWAIT, nullptr);
-  return received > 0 ? static_cast<size_t>(received) : 0;
+  const size_t count = received > 0 ? static_cast<size_t>(received) : 0;
+  unprepared_ = count;
+  return count;
 }
 
 Endpoint DatagramBatch::sender(size_t i) const {

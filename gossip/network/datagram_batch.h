@@ -37,6 +37,8 @@ class DatagramBatch {
   std::array<sockaddr_storage, kDatagramsMax> senders_;
   std::array<iovec, kDatagramsMax> parts_;
   std::array<mmsghdr, kDatagramsMax> messages_;
+  // The number of leading headers to set again. The kernel changes only those that it fills.
+  size_t unprepared_ = kDatagramsMax;
 };
 
 }  // namespace sotto
