@@ -23,17 +23,18 @@ struct UdpQuery {
 };
 
 // The route to the client can use another interface than the query did.
-void ClearInterface(cmsghdr& control) {
-  if (control.cmsg_level == IPPROTO_IP) {
+// Takes a pointer, because clang 22 assumes that no data follows the target of a reference.
+void ClearInterface(cmsghdr* control) {
+  if (control->cmsg_level == IPPROTO_IP) {
     in_pktinfo info;
-    std::memcpy(&info, CMSG_DATA(&control), sizeof info);
+    std::memcpy(&info, CMSG_DATA(control), sizeof info);
     info.ipi_ifindex = 0;
-    std::memcpy(CMSG_DATA(&control), &info, sizeof info);
+    std::memcpy(CMSG_DATA(control), &info, sizeof info);
   } else {
     in6_pktinfo info;
-    std::memcpy(&info, CMSG_DATA(&control), sizeof info);
+    std::memcpy(&info, CMSG_DATA(control), sizeof info);
     if (!IN6_IS_ADDR_LINKLOCAL(&info.ipi6_addr)) info.ipi6_ifindex = 0;
-    std::memcpy(CMSG_DATA(&control), &info, sizeof info);
+    std::memcpy(CMSG_DATA(control), &info, sizeof info);
   }
 }
 
@@ -78,7 +79,7 @@ void AnswerUdpQueries(int socket, Responder& responder) {
     queries[i].part = {reply.data(), reply.size()};
     // sendmmsg takes the query's destination as the source of the reply.
     msghdr& header = messages[i].msg_hdr;
-    if (cmsghdr* control = CMSG_FIRSTHDR(&header)) ClearInterface(*control);
+    if (cmsghdr* control = CMSG_FIRSTHDR(&header)) ClearInterface(control);
     messages[replies++] = messages[i];
   }
   SendUdpReplies(socket, {messages.data(), replies});
