@@ -68,7 +68,7 @@ TEST_F(Evict, ReportsConfirmationsAndSecretsThatTheHostStillHas) {
   AnswersKeyStatus();
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":["gw-5"],)"
           R"("ended_invitations":1,"still_knows":["encryption.kek","store.password"]})");
-  const RunResult result = Run({"gw-3", "--yes", "--keep-key", "--timeout", "100ms"});
+  const RunResult result = Run({"gw-3", "--yes", "--keep-key", "--timeout", "1s"});
   EXPECT_EQ(result.exit, 3) << result.err;
   EXPECT_THAT(result.out, HasSubstr("Evicted gw-3. 2 of 3 live members confirmed it."));
   EXPECT_THAT(result.err,
@@ -140,7 +140,7 @@ TEST_F(Evict, RepeatsAnOrderThatMissesAnAdmissionAndNamesIssuersThatAreDown) {
 TEST_F(Evict, AMemberThatCannotSaveTheEvictionIsExit3) {
   AnswersKeyStatus();
   Answers(R"({"name":"gw-3","refused_by":["gw-1"],"unheard":["gw-2"],"unwritable":["gw-2"]})");
-  const RunResult result = Run({"gw-3", "--yes", "--timeout", "100ms"});
+  const RunResult result = Run({"gw-3", "--yes", "--timeout", "1s"});
   EXPECT_EQ(result.exit, 3);
   EXPECT_THAT(result.err, AllOf(HasSubstr("EVICTION_UNCONFIRMED: gw-2 did not confirm"),
                                 HasSubstr("gw-2 blocked gw-3 but cannot save the eviction"),

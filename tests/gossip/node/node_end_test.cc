@@ -86,6 +86,9 @@ TEST_F(NodeEndTest, AMessageThatNobodyTookOutlivesItsNodeAndItsLoop) {
   std::thread sender(
       [&] { EXPECT_EQ("MESSAGE_UNCONFIRMED", ErrorCode(b->Send("a", "x", seconds(20)))); });
   EXPECT_TRUE(Eventually([&] { return a->Stats().messages_received == 1; }));
+  // The callback is posted only at the end of the handler that counted the message.
+  const uint64_t frames = a->Stats().frames_received;
+  EXPECT_TRUE(Eventually([&] { return a->Stats().frames_received > frames; }));
   a.reset();  // and with it the loop that the message came by
   sender.join();
   EXPECT_GT(callbacks.poll(), 0u);
