@@ -30,8 +30,6 @@ def bazel(verb: str, *rest: str) -> list[str]:
 
 def build(config: str, targets: Iterable[str], more_flags: Iterable[str] = ()) -> str:
     """Builds the targets and returns the output directory."""
-    if built := os.environ.get("SOTTO_BUILT"):  # tools/check has built the packages' targets there
-        return built
     # Without --force_pic, an optimised build compiles the programs and the archive separately.
     flags = ["--config=gcc"] if config == "fastbuild" else [f"--config={config}", "--force_pic"]
     flags += [*stamp.bazel_flags(ROOT), *more_flags]

@@ -82,7 +82,8 @@ class Machine(NamedTuple):
 
     @property
     def compiler(self) -> str:
-        return f"{self.root}/gcc" if self.root else "gcc"
+        """Debian's, because a package contains or depends on Debian's C++ library."""
+        return f"{self.root}/gcc" if self.root else "/usr/bin/gcc"
 
     @property
     def emulator(self) -> list[str]:
@@ -94,12 +95,12 @@ class Machine(NamedTuple):
         return f"{self.triplet}-{name}" if self.root else name
 
     def bazel_flags(self) -> list[str]:
+        # The output directory is separate, so the objects of other compilers stay.
+        flags = [f"--repo_env=CC={self.compiler}", f"--platform_suffix={self.architecture}"]
         if not self.root:
-            return []
-        # The output directory is separate, so the native objects stay. GNU ld links, because
-        # Debian itself does not use gold on arm64.
-        return [f"--repo_env=CC={self.compiler}", f"--platform_suffix={self.architecture}",
-                "--symlink_prefix=/", "--define=sotto_icf=0", "--nostart_end_lib",
+            return flags
+        # GNU ld links, because Debian itself does not use gold on arm64.
+        return [*flags, "--symlink_prefix=/", "--define=sotto_icf=0", "--nostart_end_lib",
                 "--linkopt=-fuse-ld=bfd"]
 
     def is_from_debian_13(self, package: str) -> bool:

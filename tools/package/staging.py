@@ -82,7 +82,7 @@ def _maintainer(root: str) -> str:
 
 def _development_packages(flags: list[str]) -> list[str]:
     """Returns the packages with the libraries that a program needs to link our archives."""
-    files = [_told("g++", f"-print-file-name=lib{flag[2:]}.so") for flag in flags
+    files = [_told("/usr/bin/g++", f"-print-file-name=lib{flag[2:]}.so") for flag in flags
              if flag.startswith("-l") and flag != "-lpthread"]
     owners = _told("dpkg-query", "--search", *(os.path.normpath(path) for path in files))
     return sorted({line.split(":")[0] for line in owners.splitlines()})
@@ -183,7 +183,7 @@ def _stage_portable(staged: str, machine: Machine) -> None:
 
 def build_all(config: str, machine: Machine) -> str:
     """Builds what the packages hold, and returns Bazel's output directory."""
-    flags = bundled.bazel_flags(machine) if is_debian_12() else []
+    flags = bundled.bazel_flags(machine) if is_debian_12() else machine.bazel_flags()
     # Unoptimised packages fold identical code too. A cross build turns that off with a later flag.
     return build.build(config, TARGETS, ["--define=sotto_icf=1", *flags])
 
