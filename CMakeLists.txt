@@ -1,6 +1,6 @@
 # The CMake build of the library and the programs (docs/building.md). It needs no Bazel and installs
 # no packages. The tests build only with Bazel.
-cmake_minimum_required(VERSION 3.24)
+cmake_minimum_required(VERSION 4.4)
 
 file(STRINGS gossip/include/sotto/version.h sotto_version REGEX "^#define SOTTO_VERSION \"")
 string(REGEX MATCH "[0-9.]+" sotto_version "${sotto_version}")

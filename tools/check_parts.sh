@@ -40,7 +40,6 @@ END
 }
 
 query() { "${bazel[@]}" query --noshow_progress "$1" </dev/null; }
-clang_flag() { echo "--repo_env=CC=$(tools/setup ci --list | grep -x 'clang-[0-9]*')"; }
 
 check_default() { suite "default suite" 3600 --config=default //...; }
 
@@ -98,13 +97,12 @@ check_lint() {
   passed=$((passed + good)) skipped=$((skipped + skips))
 }
 
-# GCC compiles all product code for the packages. That finds an include which only clang's
-# precompiled header supplies. The later steps reuse this build.
+# Debian's GCC compiles all product code for the packages, and the default GCC does so for the
+# examples. That also finds an include which only clang's precompiled header supplies.
 check_packaging() {
   local -x SOTTO_DEBS=$work/debs
   step "build the packages" 3600 tools/package/deb --out "$SOTTO_DEBS" --config fastbuild || return
-  SOTTO_BUILT=$("${bazel[@]}" info --config=gcc bazel-bin 2>/dev/null </dev/null) \
-    step "examples out of tree: CMake, pkg-config, Bazel" 1800 tests/examples/out_of_tree.py
+  step "examples out of tree: CMake, pkg-config, Bazel" 1800 tests/examples/out_of_tree.py
   tests "the packages, the Helm chart and the database clients" 1800 --config=manual \
     //tests/package:deb_test //tests/container:chart_test \
     //tests/compatibility:database_clients_test
@@ -152,7 +150,7 @@ check_tsan() {
   mapfile -t threaded < <(query 'kind(_test,
     rdeps(//tests/..., set(//gossip:node //gossip/server/http)))
     except attr(tags, "notsan|python", //tests/...)')
-  tests "tests, tsan" 7200 --config=tsan "$(clang_flag)" "${threaded[@]}"
+  tests "tests, tsan" 7200 --config=tsan "${threaded[@]}"
 }
 
 # The commit hash selects the seeds, so each commit tries new ones.
@@ -178,7 +176,7 @@ check_fuzz() {
   local name bin targets
   mapfile -t targets < <(query 'kind(cc_test, //tests/fuzz:*)')
   [ ${#targets[@]} -gt 0 ] || { failures+=("fuzz (no fuzzer found)") && return; }
-  build "build the fuzzers" --config=fuzz "$(clang_flag)" "${targets[@]}" || return
+  build "build the fuzzers" --config=fuzz "${targets[@]}" || return
   bin=$("${bazel[@]}" info --config=fuzz bazel-bin </dev/null 2>/dev/null)
   for name in "${targets[@]##*:}"; do
     mkdir -p "$work/corpus/$name"
@@ -204,7 +202,7 @@ check_robustness() {
     SIM_SEED=$seed SIM_SEEDS=$tenth step "robustness, embedded" $((3600 + 300 * tenth)) \
       tests/robustness/run.py --embedder bazel-bin/tests/robustness/embedder
   robustness_seeds asan $((seed + count)) $tenth "$cores" --config=asan
-  robustness_seeds tsan $((seed + count + tenth)) $tenth "$cores" --config=tsan "$(clang_flag)"
+  robustness_seeds tsan $((seed + count + tenth)) $tenth "$cores" --config=tsan
 }
 
 check_soak() {

@@ -13,6 +13,8 @@ _WARNINGS = [
     "-Wimplicit-fallthrough",
     "-Wno-missing-field-initializers",
     "-Wno-unknown-warning-option",
+    # Debian's Abseil includes <ciso646>, which has a #warning in GCC 16.
+    "-Wno-cpp",
 ] + select({
     # GCC 12 sees overlaps in std::string::insert where there are none (its bug 105651).
     "//tools:optimised": ["-Wno-restrict"],
@@ -21,6 +23,8 @@ _WARNINGS = [
 
 # For a build inside another project.
 _EMBEDDED = [
+    # That project may use C++20, which is enough for the public headers.
+    "-std=c++23",
     # That project has another compiler and other headers. It cannot fix their warnings in sotto.
     "-w",
     # That project may forbid exceptions, but sotto catches those of its libraries.

@@ -15,7 +15,9 @@ import manual_code
 from source_tree import ROOT, clang
 
 # With -isystem, the compiler would hide the warnings in sotto's headers.
-FLAGS = ["-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", f"-I{ROOT}/gossip/include"]
+# -Wno-cpp: Debian's Abseil includes <ciso646>, which has a #warning in GCC 16.
+FLAGS = ["-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-Wno-cpp",
+         f"-I{ROOT}/gossip/include"]
 
 # The structs that a program fills, each with two members, so that every member is omitted once.
 OPTIONS = {

@@ -9,7 +9,8 @@ A step of tools/check --all.
   tutorial  docs/tutorial.md as printed, from the build files to three replicas on PostgreSQL
   bazel     Debian's Bazel and git_repository
   bzlmod    conda-forge's Bazel 7 and git_override; needs micromamba
-  cmake     FetchContent in a Debian 13 that has only the library's dependencies; needs root
+  cmake     FetchContent in a Debian 13 that has only the library's dependencies, with conda-forge's
+            CMake and GCC; needs root and micromamba
 """
 
 import os
@@ -20,6 +21,7 @@ import sys
 import tempfile
 import time
 
+import conda
 import frozen_builds
 import offline_modules
 import tutorial
@@ -36,10 +38,10 @@ BUILD = f"""
 # The project's own flags are strict on purpose, and its headers have paths that sotto also uses.
 # Neither may break sotto's sources.
 CMAKE_START = """\
-cmake_minimum_required(VERSION 3.24)
+cmake_minimum_required(VERSION 4.4)
 project(embedder CXX)
 set(CMAKE_CXX_STANDARD 17)
-add_compile_options(-Wall -Werror -fno-rtti)
+add_compile_options(-Wall -Werror -Wno-cpp -fno-rtti)
 include_directories(.)
 add_executable(app watcher.cc)
 """
@@ -90,9 +92,12 @@ def build_with_cmake(folder: str, url: str, commit: str) -> str:
     install = from_the_page("sh", "apt-get install").strip()
     run(*debian, "--online", f"apt-get update && {install} -y libgtest-dev", limit=1800)
     jobs = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or os.cpu_count() or 1)
+    tools = f"{work}/tools"
+    conda.install(tools, "cmake", "gxx_impl_linux-64")
     # This step has no network.
     run(*debian, f"! command -v bazel && ! command -v java && cd {folder} &&"
-        " cmake -B build -DSOTTO_CONFIG=fastbuild &&"
+        f" export PATH=$PATH:{tools}/bin CXX='x86_64-conda-linux-gnu-g++ --sysroot=/'"
+        " LDFLAGS=-static-libstdc++ && cmake -B build -DSOTTO_CONFIG=fastbuild &&"
         f" cmake --build build --parallel {jobs}", limit=3600)
     expect_tests_pass(*debian, f"{folder}/build/catalog_test")
     write(f"{folder}/built",

@@ -73,7 +73,7 @@ def configure_cmake(work: str) -> str:
     folder, build = f"{work}/cmake", f"{work}/cmake.build"
     write_project(folder)
     write(f"{folder}/CMakeLists.txt",
-          "cmake_minimum_required(VERSION 3.24)\nproject(team CXX)\nset(CMAKE_CXX_STANDARD 20)\n"
+          "cmake_minimum_required(VERSION 4.4)\nproject(team CXX)\nset(CMAKE_CXX_STANDARD 20)\n"
           + from_the_page("cmake", "BOOST_ASIO") + team_code.CMAKE_LIBRARIES
           + from_the_page("cmake", "SOTTO_PARENT_TARGETS")
           + f'set(SOTTO_SERVER ON)\nadd_subdirectory("{ROOT}" sotto)\n' + team_code.CMAKE_TARGETS)

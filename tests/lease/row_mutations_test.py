@@ -87,7 +87,7 @@ def find_violation(program, symptom):
 class RowMutationsTest(unittest.TestCase):
     def compile(self, name, source):
         output = self.work / f"{name}.o"
-        subprocess.run(["g++", "-std=c++20", "-O0" if name == "mutant" else "-O1", f"-I{ROOT}",
+        subprocess.run(["g++", "-std=c++23", "-O0" if name == "mutant" else "-O1", f"-I{ROOT}",
                         f"-I{ROOT}/gossip/include",
                         "-c", "-o", output, "-xc++", "-"], input=source, text=True, check=True)
         return output

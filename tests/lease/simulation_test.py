@@ -83,7 +83,7 @@ class SimulationTest(unittest.TestCase):
     @classmethod
     def compile(cls, name: str, source: str, level: str) -> pathlib.Path:
         output = cls.work / f"{name}.o"
-        subprocess.run(["g++", "-std=c++20", level, f"-I{ROOT}", f"-I{ROOT}/gossip/include",
+        subprocess.run(["g++", "-std=c++23", level, f"-I{ROOT}", f"-I{ROOT}/gossip/include",
                         "-c", "-o", output, "-xc++", "-"],
                        input=source, text=True, check=True)
         return output

@@ -6,15 +6,18 @@ They need Bazel 4, and only a build that selects clang fetches them.
 load("@bazel_tools//tools/cpp:cc_configure.bzl", "cc_autoconf_impl")
 load(":search.bzl", "SEARCH_VARIABLES", "find_clang")
 
-def _clang_toolchain_impl(context):
-    clang = find_clang(context)
-    cc_autoconf_impl(context, {"gcc": clang})
-
+# The configuration `clang` in .bazelrc repeats these.
+_FLAGS = [
     # From version 18, clang gives some templates other symbols than they have in Debian's Abseil.
-    if int(clang.split("-")[-1]) >= 18:
-        flags = "cxx_flags = ["
-        build = context.read("BUILD").replace(flags, flags + '"-fclang-abi-compat=17", ')
-        context.file("BUILD", build)
+    "-fclang-abi-compat=17",
+    # clang reports the std::aligned_storage inside Debian's Beast. GCC still checks sotto's code.
+    "-Wno-deprecated-declarations",
+]
+
+def _clang_toolchain_impl(context):
+    cc_autoconf_impl(context, {"gcc": find_clang(context)})
+    build = context.read("BUILD").replace("cxx_flags = [", "cxx_flags = %r + [" % _FLAGS)
+    context.file("BUILD", build)
 
 _clang_toolchain = repository_rule(
     implementation = _clang_toolchain_impl,
@@ -26,7 +29,7 @@ _clang_toolchain = repository_rule(
 _INPUTS = """
 filegroup(
     name = "inputs",
-    srcs = glob(["usr/**"]),
+    srcs = glob(["system/**"]),
     visibility = ["//visibility:public"],
 )
 """
@@ -36,11 +39,11 @@ def _header_inputs_impl(context):
     header = context.path(context.attr.header)
 
     # With -MG, a missing header is left to the build, whose error names the package.
-    result = context.execute([clang, "-std=c++20", "-xc++", "-M", "-MG", header])
+    result = context.execute([clang, "-std=c++23", "-xc++", "-M", "-MG", header])
     words = result.stdout.replace("\n", " ").split(" ") + [clang]
-    paths = [context.path(word) for word in words if word.startswith("/usr/")]
+    paths = [context.path(word) for word in words if word.startswith("/") and word != str(header)]
     for path in depset([str(path.realpath) for path in paths if path.exists]).to_list():
-        context.symlink(path, path[1:])
+        context.symlink(path, "system" + path)
     context.file("BUILD.bazel", _INPUTS)
 
 _header_inputs = repository_rule(

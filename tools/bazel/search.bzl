@@ -84,11 +84,10 @@ def find_protoc(context):
 
 def find_clang(context):
     """The path of the clang that tools/setup installs, or None. It yields to the variable CC."""
-    if context.os.environ.get("CC") or not context.path("/etc/debian_version").exists:
-        return None
-    version = {"12": 16, "13": 19}.get(context.read("/etc/debian_version").split(".")[0])
-    path = "/usr/bin/clang-%s" % version
-    return path if version and context.path(path).exists else None
+
+    # Not the link in /usr/bin: clang's configuration file, which selects the C++ library, is here.
+    path = "/usr/lib/llvm-22/bin/clang"
+    return path if not context.os.environ.get("CC") and context.path(path).exists else None
 
 def find_python(context):
     """Returns an interpreter or None, and whether it has the module that the tests need."""

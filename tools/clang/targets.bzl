@@ -31,7 +31,7 @@ def _precompiled_header_impl(ctx):
     ctx.actions.run_shell(
         command = 'cat %s | "$@" -xc++-header - -o %s' % (headers, output.path),
         arguments = [cc_common.get_tool_for_action(**action)] + flags +
-                    ["-fpch-instantiate-templates", "-Xclang", "-fno-pch-timestamp"],
+                    ["-Wno-cpp", "-fpch-instantiate-templates", "-Xclang", "-fno-pch-timestamp"],
         inputs = depset(ctx.files.headers + ctx.files.inputs, transitive = [toolchain.all_files]),
         outputs = [output],
         mnemonic = "PrecompileHeader",

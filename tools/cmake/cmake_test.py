@@ -23,7 +23,7 @@ unittest.addModuleCleanup(WORK.cleanup)
 
 # Finds sotto again, and exports a library that links it.
 PROJECT = f"""\
-cmake_minimum_required(VERSION 3.24)
+cmake_minimum_required(VERSION 4.4)
 project(embedder CXX)
 add_subdirectory("{ROOT}" sotto)
 find_package(sotto 0.1 CONFIG REQUIRED)
@@ -38,7 +38,7 @@ PARENT_TARGETS = ("Boost::algorithm", "Boost::asio", "Boost::beast", "Boost::jso
                   "OpenSSL::Crypto", "OpenSSL::SSL", "PostgreSQL::PostgreSQL", "SQLite::SQLite3",
                   "tomlplusplus::tomlplusplus")
 PARENT = f"""\
-cmake_minimum_required(VERSION 3.24)
+cmake_minimum_required(VERSION 4.4)
 project(parent CXX)
 foreach(target {" ".join(PARENT_TARGETS)})
   string(MAKE_C_IDENTIFIER ${{target}} name)
@@ -145,6 +145,11 @@ class CMake(unittest.TestCase):
         with open(f"{WORK.name}/parent/CMakeLists.txt", "w", encoding="utf-8") as file:
             file.write(PARENT.replace("Boost::beast", ""))
         self.assertIn("sotto needs Boost::beast", configure(f"{WORK.name}/parent", "own").stderr)
+
+    def test_an_older_compiler_is_refused_with_advice(self) -> None:
+        done = configure(ROOT, "older", "-DCMAKE_CXX_COMPILER=/usr/bin/g++")  # Debian's
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("sotto needs GCC 16 or clang 22", done.stderr)
 
     def test_one_error_lists_all_missing_dependencies(self) -> None:
         done = configure(ROOT, "missing", "-DCMAKE_DISABLE_FIND_PACKAGE_absl=ON",

@@ -1,5 +1,12 @@
 # How sotto's sources are found and compiled. tools/library.bzl is the counterpart for Bazel.
 
+set(sotto_minimum_GNU 16)
+set(sotto_minimum_Clang 22)
+if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${sotto_minimum_${CMAKE_CXX_COMPILER_ID}}")
+  message(FATAL_ERROR "sotto needs GCC 16 or clang 22, but ${CMAKE_CXX_COMPILER} has version "
+    "${CMAKE_CXX_COMPILER_VERSION}. Select another compiler with -DCMAKE_CXX_COMPILER.")
+endif()
+
 set(sotto_flags_fastbuild "")
 set(sotto_flags_opt -O2 -DNDEBUG)
 set(sotto_flags_asan -O1 -g1 -fsanitize=address,undefined -DSOTTO_SANITIZER)
@@ -49,13 +56,15 @@ function(sotto_compile target)
   target_sources(${target} PRIVATE ${ARGN})
   sotto_group_sources(${ARGN})
   set_target_properties(${target} PROPERTIES
-    CXX_STANDARD 20 CXX_EXTENSIONS OFF POSITION_INDEPENDENT_CODE ON
+    CXX_STANDARD 23 CXX_EXTENSIONS OFF CXX_SCAN_FOR_MODULES OFF POSITION_INDEPENDENT_CODE ON
     UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   # -iquote comes before an enclosing project's include paths, which may have a "store/" too.
   target_compile_options(${target} PRIVATE
     "-iquote${PROJECT_SOURCE_DIR}" "-iquote${PROJECT_SOURCE_DIR}/gossip/include"
     "-iquote${sotto_generated}" -fexceptions
     -ffunction-sections -fstack-protector-strong ${sotto_flags_${SOTTO_CONFIG}})
+  # Debian's Abseil includes <ciso646>, which has a #warning in GCC 16.
+  target_compile_options(${target} PRIVATE -Wno-cpp)
   target_compile_definitions(${target} PRIVATE _GLIBCXX_ASSERTIONS)
   if(NOT PROJECT_IS_TOP_LEVEL)
     # The enclosing project's warning flags, such as -Werror, are meant for its own code.

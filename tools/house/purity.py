@@ -12,7 +12,7 @@ import re
 import subprocess
 import tempfile
 
-FLAGS = ["-std=c++20", "-x", "c++", "-I.", "-Igossip/include", "-DSOTTO_PURITY"]
+FLAGS = ["-std=c++23", "-x", "c++", "-I.", "-Igossip/include", "-DSOTTO_PURITY"]
 
 # Libraries that no file of the core may reach, by any path.
 REACH = [

@@ -95,7 +95,7 @@ class Setup(unittest.TestCase):
                 ("build", "check", "all")]
         self.assertTrue(sets[0] < sets[1] < sets[2])
         self.assertIn("libpq-dev", sets[0])
-        self.assertFalse(sets[0] & {"postgresql", "mariadb-server", "tcpdump", "clang-16"})
+        self.assertFalse(sets[0] & {"postgresql", "mariadb-server", "tcpdump", "clang-22"})
         self.assertEqual(set(self.run_setup("--list")[1].split()), sets[2])
 
     def test_help_describes_the_sets_and_installs_nothing(self) -> None:
@@ -147,12 +147,12 @@ class Setup(unittest.TestCase):
                               for name in ("build", "demo", "check"))
         self.assertRegex(" ".join(demo - build), r"^clang-\d+$")
         self.assertLess(demo, check)
-        self.write("absent", "clang-16\nclang-19\n")
+        self.write("absent", "clang-22\n")
         self.assertEqual(self.run_setup("demo", FAKE_ROOT="1")[0], 0)
         self.assertRegex(self.read("installed"), r"install .* clang-\d+\n")
 
     def test_a_missing_clang_causes_no_question_and_no_error(self) -> None:
-        self.write("absent", "clang-16\nclang-19\n")
+        self.write("absent", "clang-22\n")
         for name in ("demo", "check"):
             code, told = self.run_setup(name)
             self.assertEqual(code, 0)

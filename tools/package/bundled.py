@@ -100,7 +100,7 @@ def link_options(machine: Machine) -> list[str]:
         partial = tempfile.mkdtemp(dir=cache_directory())
         for path in archives:
             os.symlink(path, f"{partial}/{os.path.basename(path)}")
-        output(machine.compiler, "-std=c++20", "-O2", "-fPIC", "-fvisibility=hidden", "-c",
+        output(machine.compiler, "-std=c++23", "-O2", "-fPIC", "-fvisibility=hidden", "-c",
                f"-DSOTTO_BUNDLED={json.dumps(versions)}", _RUNTIME, "-o", f"{partial}/runtime.o")
         with open(f"{partial}/exports", "w", encoding="ascii") as script:
             script.write("{ local: *; };\n")

@@ -73,8 +73,8 @@ def hardening_problems(programs: list[str], archive: str) -> list[str]:
     """The hardening flags that sotto's own code lacks. The files must not be stripped yet."""
     found = []
     for program in programs:
-        # GCC records its flags in each unit's debug information. Only sotto uses -std=c++20.
-        units = re.findall(r"DW_AT_producer.*(GNU .* -std=c\+\+20 .*)",
+        # GCC records its flags in each unit's debug information. Only sotto uses -std=c++23.
+        units = re.findall(r"DW_AT_producer.*(GNU .* -std=c\+\+23 .*)",
                            _read(program, "--debug-dump=info", "--dwarf-depth=1"))
         found += [f"{program} lacks {flag}"
                   for flag in ("-fstack-protector-strong", "-fstack-clash-protection")

@@ -62,7 +62,7 @@ class Hardening(unittest.TestCase):
             with open(f"{work}/main.cc", "w", encoding="ascii") as file:
                 file.write('#include "gossip/base/check.h"\n'
                            "int main(int count, char**) { SOTTO_CHECK(count > 0); }\n")
-            machine.output("g++", "-std=c++20", f"-I{ROOT}", *flags, *overrides, "-c", "main.cc",
+            machine.output("g++", "-std=c++23", f"-I{ROOT}", *flags, *overrides, "-c", "main.cc",
                            cwd=work)
             machine.output("g++", "main.o", cwd=work)
             machine.output("ar", "rc", "lib.a", "main.o", cwd=work)
