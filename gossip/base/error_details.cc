@@ -23,7 +23,8 @@ const char* DetailUrl(ErrorDetail detail) {
 }  // namespace
 
 absl::Status WithDetail(absl::Status status, ErrorDetail detail, std::string_view value) {
-  status.SetPayload(DetailUrl(detail), absl::Cord(std::string(value)));
+  // Not from a std::string: Debian's Abseil has that constructor under a symbol that clang changed.
+  status.SetPayload(DetailUrl(detail), absl::Cord(absl::string_view(value.data(), value.size())));
   return status;
 }
 

@@ -6,17 +6,12 @@ They need Bazel 4, and only a build that selects clang fetches them.
 load("@bazel_tools//tools/cpp:cc_configure.bzl", "cc_autoconf_impl")
 load(":search.bzl", "SEARCH_VARIABLES", "find_clang")
 
-# The configuration `clang` in .bazelrc repeats these.
-_FLAGS = [
-    # From version 18, clang gives some templates other symbols than they have in Debian's Abseil.
-    "-fclang-abi-compat=17",
-    # clang reports the std::aligned_storage inside Debian's Beast. GCC still checks sotto's code.
-    "-Wno-deprecated-declarations",
-]
-
 def _clang_toolchain_impl(context):
     cc_autoconf_impl(context, {"gcc": find_clang(context)})
-    build = context.read("BUILD").replace("cxx_flags = [", "cxx_flags = %r + [" % _FLAGS)
+
+    # clang reports the std::aligned_storage inside Debian's Beast. GCC still checks sotto's code.
+    flags = "cxx_flags = ["
+    build = context.read("BUILD").replace(flags, flags + '"-Wno-deprecated-declarations", ')
     context.file("BUILD", build)
 
 _clang_toolchain = repository_rule(
