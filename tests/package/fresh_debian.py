@@ -27,7 +27,7 @@ from typing import Iterator
 
 from debian_host import Debian, Failure, run
 from founding import Founding
-from previous_programs import extract, previous_commit
+from previous_programs import DEBIAN_GCC, extract, previous_commit
 from source_tree import ROOT as SOURCE_ROOT
 from waiting import LIMIT_S, wait_for
 
@@ -52,11 +52,12 @@ def expect(what: str, condition: object) -> None:
         raise Failure(what)
 
 
-def pack(tree: str, folder: str, config: str, *version: str, startup: str = "") -> str:
+def pack(tree: str, folder: str, config: str, *version: str, startup: str = "",
+         **environment: str) -> str:
     """Builds the packages and returns the path of the sotto package."""
     startup = f"{os.environ.get('SOTTO_BAZEL_STARTUP', '')} {startup}"
     run(f"{tree}/tools/package/deb", "--out", folder, "--config", config, *version, limit=3600,
-        env={"SOTTO_BAZEL_STARTUP": startup})
+        env={"SOTTO_BAZEL_STARTUP": startup, **environment})
     found, = glob.glob(f"{folder}/sotto_*.deb")
     return found
 
@@ -78,7 +79,8 @@ def older_tree(work: str, commit: str) -> Iterator[tuple[str, str]]:
 def pack_older(work: str, config: str, commit: str) -> str:
     version = ("--version", f"0.0+{commit}")  # lower than every other
     with older_tree(work, commit) as (tree, base):
-        return pack(tree, f"{work}/older", config, *version, startup=base)
+        return pack(tree, f"{work}/older", config, *version, startup=base, CC=DEBIAN_GCC,
+                    PATH=f"{os.path.dirname(DEBIAN_GCC)}:{os.environ['PATH']}")
 
 
 def as_sotto(command: str) -> str:
