@@ -6,6 +6,7 @@ Needs root. On exit, all its processes are killed and the directory is removed.
 
 import hashlib
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -35,14 +36,14 @@ def run(*command: str, limit: float = 300, env: dict[str, str] | None = None) ->
     return done.stdout
 
 
-def mirror() -> str:
+def mirror(label: str = "Debian") -> str:
     """Returns the Debian mirror of this machine's apt. A mirror holds every current release."""
     told = run("apt-get", "indextargets", "--format", "$(LABEL) $(CODENAME) $(REPO_URI)",
                "Created-By: Packages")
     for line in told.splitlines():
-        if line.startswith(("Debian bookworm ", "Debian trixie ")):
+        if re.match(f"{label} (bookworm|trixie)(-security)? ", line):
             return line.split()[2]
-    return "http://deb.debian.org/debian/"
+    return f"http://deb.debian.org/{label.lower()}/"
 
 
 def proxy() -> dict[str, str]:

@@ -18,7 +18,7 @@ import sys
 import tempfile
 from types import TracebackType
 
-from debian_host import Debian, Failure, bootstrap, proxy, run
+from debian_host import Debian, Failure, bootstrap, mirror, proxy, run
 
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
                      "sotto", "debian")
@@ -35,6 +35,9 @@ def cached_base(release: str) -> str:
             partial = tempfile.mkdtemp(prefix=f"{release}.partial-", dir=CACHE)
             os.chmod(partial, 0o755)
             bootstrap(release, partial)
+            # Debian's installer adds this archive too. Debian 12 has clang 22 only there.
+            with open(f"{partial}/etc/apt/sources.list", "a", encoding="utf-8") as sources:
+                sources.write(f"deb {mirror('Debian-Security')} {release}-security main\n")
             os.rename(partial, base)
     return base
 
