@@ -39,6 +39,21 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - &install-toolchain
+        name: Install GCC 16, CMake 4.4 and Node.js 26
+        run: |
+          micromamba create -y -p /opt/tools -c conda-forge gxx_impl_linux-64=16 cmake=4.4 nodejs=26
+          ln -s /opt/tools/bin/cmake /opt/tools/bin/node /usr/local/bin/
+          for name in gcc g++ cc c++; do
+            printf '#!/bin/sh\nexec /opt/tools/bin/x86_64-conda-linux-gnu-%s --sysroot=/ "$@"\n' \
+              "$name" >"/usr/local/bin/$name"
+            chmod +x "/usr/local/bin/$name"
+          done
+          # Programs load this C++ library, and clang compiles with it.
+          cp -P /opt/tools/lib/libstdc++.so.6* /usr/local/lib/ && ldconfig
+          mkdir -p /usr/lib/llvm-22/bin
+          echo "--gcc-install-dir=$(dirname "$(gcc -print-libgcc-file-name)")" \
+            >/usr/lib/llvm-22/bin/x86_64-pc-linux-gnu.cfg
       - name: Install actionlint
         run: |
           micromamba create -y -p /opt/actionlint -c conda-forge actionlint=1.7.12
@@ -92,5 +107,6 @@ jobs:
       - *install-git
       - *checkout
       - *install-micromamba
+      - *install-toolchain
       - run: tools/setup all
       - run: tools/check ${{ matrix.part }}

@@ -89,6 +89,13 @@ def bazel_sources(*targets: str) -> set[str]:
             if path.endswith(".cc")}
 
 
+def version_of(program: str) -> tuple[int, ...]:
+    text = subprocess.check_output([program, "--version"], text=True)
+    return tuple(map(int, re.findall(r"(\d+)\.(\d+)\.\d+", text)[0]))
+
+
+@unittest.skipIf(version_of("cmake") < (4, 4) or version_of("c++") < (16, 0),
+                 "needs CMake 4.4 and GCC 16, which Debian lacks; see docs/building.md")
 class CMake(unittest.TestCase):
     def test_the_libraries_have_the_sources_of_the_bazel_build(self) -> None:
         self.assertIn("gossip/agent/agent.cc", cmake_sources("sotto_library"))
