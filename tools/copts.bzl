@@ -25,6 +25,8 @@ _WARNINGS = [
 _EMBEDDED = [
     # That project may use C++20, which is enough for the public headers.
     "-std=c++23",
+    # gossip/base/worker_pool.cc has the reason.
+    "-D_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT",
     # That project has another compiler and other headers. It cannot fix their warnings in sotto.
     "-w",
     # That project may forbid exceptions, but sotto catches those of its libraries.

@@ -5,6 +5,12 @@
 
 #include "gossip/base/thread_name.h"
 
+// conda-forge's libstdc++ lacks this definition, because it is configured for an old glibc. Timed
+// waits on a condition variable then use the wall clock, and last longer if that clock is set back.
+#if defined(__GLIBCXX__) && !defined(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT)
+#error "compile sotto with -D_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT"
+#endif
+
 namespace sotto {
 
 WorkerPool::WorkerPool(const char* name, size_t threads_max, std::chrono::milliseconds idle_max)

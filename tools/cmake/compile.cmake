@@ -65,7 +65,9 @@ function(sotto_compile target)
     -ffunction-sections -fstack-protector-strong ${sotto_flags_${SOTTO_CONFIG}})
   # Debian's Abseil includes <ciso646>, which has a #warning in GCC 16.
   target_compile_options(${target} PRIVATE -Wno-cpp)
-  target_compile_definitions(${target} PRIVATE _GLIBCXX_ASSERTIONS)
+  # gossip/base/worker_pool.cc has the reason for the second definition.
+  target_compile_definitions(${target} PRIVATE
+    _GLIBCXX_ASSERTIONS _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT)
   if(NOT PROJECT_IS_TOP_LEVEL)
     # The enclosing project's warning flags, such as -Werror, are meant for its own code.
     target_compile_options(${target} PRIVATE -w)
