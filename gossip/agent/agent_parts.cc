@@ -208,6 +208,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.was_only_member = WasOnlyMember(contacts, parts);
   options.join = std::move(contacts.join);
   options.hints = std::move(contacts.hints);
+  options.has_unread_hints = contacts.has_unread_hints;
   // A replica dials only running nodes, and must find them soon after a network repair.
   options.backs_off_hints = PolicyOf(config).peers_return;
   options.expected_members = parts.roster().Awaited();

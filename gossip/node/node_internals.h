@@ -28,6 +28,8 @@ struct InternalNodeOptions : NodeOptions {
   std::function<void(const std::string& from, const std::string& payload)> on_lease_datagram{};
   // Tells the members that this node takes its locks from the database.
   bool has_database_locks = false;
+  // The discovery table could not be read, so other nodes may run although `hints` is empty.
+  bool has_unread_hints = false;
   // Whether `on_agent_query` must answer this query as disk work. Runs under the node's lock.
   // Null: never.
   std::function<bool(const ReceivedQuery&)> agent_query_uses_disk{};

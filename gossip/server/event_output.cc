@@ -26,7 +26,8 @@ void EventOutput::LoadHandlers(const Config& config, InternalNodeOptions& node) 
   const bool is_first_start = stored.ok() && stored->boot_number <= 1;
   // The database names all running replicas. Another host without contacts may be dialed later.
   const bool can_found = !PolicyOf(config).peers_return || FileExists(CaKeyPathIn(state_dir));
-  const bool is_founder = can_found && node.join.empty() && node.hints.empty();
+  const bool is_alone = node.join.empty() && node.hints.empty() && !node.has_unread_hints;
+  const bool is_founder = can_found && is_alone;
   handlers_.HoldUserEvents(true);
   handlers_.Load(state_dir, /*is_new_host=*/is_first_start && !is_founder);
   node.on_join_history = std::bind_front(&HandlerRunner::OnJoinHistory, &handlers_);

@@ -146,27 +146,41 @@ class ReplicasTest(unittest.TestCase):
     def age_member_rows(self):
         self.database.query("UPDATE ClusterMembers SET LastSeenAt = LastSeenAt - 600000")
 
-    def test_the_first_replica_runs_its_handler_for_an_event_that_it_missed(self):
+    def launch_with_handler(self):
+        """Starts p0. Returns a function that lists the payloads for which its handler has run."""
         ran = self.root / "p0/ran"
         config = self.root / "handler.toml"
         config.write_text('[[handler]]\non = ["user_event:deploy"]\n'
-                          f'run = ["/bin/sh", "-c", "cat >{ran}"]\n')
+                          f'run = ["/bin/sh", "-c", "echo $(cat) >>{ran}"]\n')
+        host = self.host(0)
+        self.pods.place("p0", host)
+        self.pods.spawn("p0", [*host.prefix, "./sottod", "--config", str(config)],
+                        host.environment, cwd=self.root)
+        return lambda: ran.read_text().split() if ran.exists() else []
 
-        def start_first():
-            host = self.host(0)
-            self.pods.place("p0", host)
-            self.pods.spawn("p0", [*host.prefix, "./sottod", "--config", str(config)],
-                            host.environment, cwd=self.root)
-
-        start_first()
+    def test_the_first_replica_runs_its_handler_for_an_event_that_it_missed(self):
+        self.launch_with_handler()
         self.meet(0)
         self.pods.stop("p0")
         self.launch(2)
         self.meet(2)
         self.sotto(2, "event", "deploy", "missed")
-        start_first()
-        wait_for("the handler runs", lambda: ran.exists() and ran.read_text() == "missed",
-                 details=self.pods.log_tails)
+        runs = self.launch_with_handler()
+        wait_for("the handler runs", lambda: runs() == ["missed"], details=self.pods.log_tails)
+
+    def test_a_new_replica_that_cannot_read_the_discovery_table_skips_old_events(self):
+        self.launch(2)
+        self.meet(2)
+        self.sotto(2, "event", "deploy", "old")
+        self.database.query("REVOKE SELECT ON ClusterDiscovery FROM sotto")
+        runs = self.launch_with_handler()
+        self.meet(0)
+        self.database.query("GRANT SELECT ON ClusterDiscovery TO sotto")
+        self.meet(0, 2)
+        wait_for("the old event arrives", lambda: '"old"' in self.sotto(0, "-o", "json", "events"))
+        self.sotto(2, "event", "deploy", "new")
+        wait_for("the handler runs", lambda: "new" in runs(), details=self.pods.log_tails)
+        self.assertEqual(runs(), ["new"])
 
     def test_replicas_keep_the_existing_key_and_rotate_it(self):
         self.sotto(0, "config", "check")

@@ -115,12 +115,15 @@ std::vector<std::string> JoinCandidates(const std::vector<DiscoveryRow>& rows,
   return out;
 }
 
-std::vector<std::string> FirstHints(const std::shared_ptr<Database>& database,
-                                    const std::string& cluster, const std::string& node,
-                                    const std::vector<std::string>& own, bool newest_first) {
+absl::StatusOr<std::vector<std::string>> FirstHints(const std::shared_ptr<Database>& database,
+                                                    const std::string& cluster,
+                                                    const std::string& node,
+                                                    const std::vector<std::string>& own,
+                                                    bool newest_first) {
   absl::StatusOr<DiscoveryRows> rows =
       DiscoveryTable(database, cluster, node).Read(In(kCallDeadline));
-  if (!rows.ok()) return {};
+  if (ErrorCode(rows.status()) == codes::kDbTableMissing) return std::vector<std::string>();
+  SOTTO_RETURN_IF_ERROR(rows.status());
   std::vector<Endpoint> endpoints;
   for (const std::string& text : own) {
     if (const auto endpoint = ParseEndpoint(text); endpoint.ok()) endpoints.push_back(*endpoint);

@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "gossip/agent/hosts/unmet_replicas.h"
 #include "sotto/log.h"
 #include "sotto/member.h"
@@ -112,11 +113,12 @@ std::vector<std::string> JoinCandidates(const std::vector<DiscoveryRow>& rows,
                                         std::mt19937_64& random);
 
 // For a node that is about to start: up to kHintsMax addresses where others are, and where its own
-// row says that a process of its name was, unless that is at `own`. Empty where the table cannot be
-// read.
-std::vector<std::string> FirstHints(const std::shared_ptr<Database>& database,
-                                    const std::string& cluster, const std::string& node,
-                                    const std::vector<std::string>& own, bool newest_first = false);
+// row says that a process of its name was, unless that is at `own`. A missing table counts as empty.
+absl::StatusOr<std::vector<std::string>> FirstHints(const std::shared_ptr<Database>& database,
+                                                    const std::string& cluster,
+                                                    const std::string& node,
+                                                    const std::vector<std::string>& own,
+                                                    bool newest_first = false);
 
 }  // namespace sotto
 

@@ -138,9 +138,12 @@ FirstContacts ChooseFirstContacts(const AgentConfig& config, uint32_t boot_numbe
   out.join = ContactsOf(config, *peers, boot_number, log);
   if (database != nullptr) {
     const AgentConfig::Gossip& gossip = config.gossip;
-    out.hints = FirstHints(database, config.node.cluster, config.node.name,
-                           gossip.advertise.empty() ? gossip.bind : gossip.advertise,
-                           /*newest_first=*/!PolicyOf(config).peers_return);
+    // DiscoveryKeeper repeats a failed read, and reports it.
+    const auto hints = FirstHints(database, config.node.cluster, config.node.name,
+                                  gossip.advertise.empty() ? gossip.bind : gossip.advertise,
+                                  /*newest_first=*/!PolicyOf(config).peers_return);
+    out.has_unread_hints = !hints.ok();
+    if (hints.ok()) out.hints = *hints;
     if (!out.hints.empty()) {
       log({LogLevel::kInfo, "hints", {{"addresses", absl::StrJoin(out.hints, ",")}}});
     }

@@ -42,6 +42,7 @@ void AwaitFirstContacts(const AgentConfig& config, const Node& node);
 struct FirstContacts {
   std::vector<std::string> join;   // for NodeOptions::join
   std::vector<std::string> hints;  // for NodeOptions::hints
+  bool has_unread_hints = false;   // for InternalNodeOptions::has_unread_hints
 };
 
 // `gone` has the ephemeral members, which are removed from `peers`. `database` is null if it must

@@ -215,7 +215,9 @@ TEST_F(DiscoveryKeeperTest, JunkCostsAFewDialsAndTheTrueOneIsFound) {
 
 TEST_F(DiscoveryKeeperTest, AStarterIsTakenToTheOthersAndToItsTwin) {
   DiscoveryTable me(database_, kCluster, "a");
-  const auto hints = [&] { return FirstHints(database_, kCluster, "a", {"10.0.3.1:7950"}); };
+  const auto hints = [&] {
+    return FirstHints(database_, kCluster, "a", {"10.0.3.1:7950"}).value();
+  };
   EXPECT_THAT(hints(), IsEmpty());
   SOTTO_ASSERT_OK(me.Register("10.0.3.1", 7950, Soon()));
   EXPECT_THAT(hints(), IsEmpty()) << "its own former life";
@@ -227,7 +229,9 @@ TEST_F(DiscoveryKeeperTest, AStarterIsTakenToTheOthersAndToItsTwin) {
   const std::vector<std::string> found = hints();
   ASSERT_THAT(found, SizeIs(kHintsMax));
   EXPECT_EQ(found[0], "10.0.3.9:7950");
-  EXPECT_THAT(FirstHints(database_, "another", "a", {}), IsEmpty());
+  EXPECT_THAT(FirstHints(database_, "another", "a", {}).value(), IsEmpty());
+  Run("DROP TABLE ClusterDiscovery");
+  EXPECT_THAT(hints(), IsEmpty());
 }
 
 TEST_F(DiscoveryKeeperTest, WhoHasLeftIsNotWrittenAnew) {
