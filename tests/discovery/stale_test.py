@@ -161,6 +161,23 @@ class ChecksInAPair(LookupTest):
         self.expect("n2")
         self.assertEqual(self.backend.requested_paths, set())
 
+    def test_a_check_that_a_full_state_omits_counts_as_private(self):
+        self.add(1, self.backend, "--http=/" + "p" * 200)
+        self.expect("n1 n2")
+        keys = []
+        for size in 16_000, 1_000, 100:
+            value = "x" * size
+            while self.cluster.attempt(1, "state", "set", f"k{len(keys)}", value).returncode == 0:
+                keys.append(f"k{len(keys)}")
+        wait_for("n1 has the full state",
+                 lambda: keys[-1] in self.cluster.attempt(0, "state").stdout.split())
+        self.lose_the_peer("n1 n2")
+        self.backend.requested_paths.clear()
+        self.expect("n1")
+        self.cluster.run(0, "services", "drain", "web")
+        self.expect("n2")
+        self.assertEqual(self.backend.requested_paths, set())
+
 
 class UncheckedInstances(LookupTest):
     def test_each_lookup_counts_its_own_instances(self):

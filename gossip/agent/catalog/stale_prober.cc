@@ -39,6 +39,14 @@ bool HasSignedAddress(const NodeView& view, const ServiceInstance& instance) {
          std::ranges::count(owner->claims->addresses, instance.endpoint.ip, &Endpoint::ip) > 0;
 }
 
+// A member whose state is full omits its checks, so no other node can repeat them.
+// COMPAT(0.9.0): such a member never shares its checks, and lacks this capability.
+bool HasOmittedCheck(const NodeView& view, const ServiceInstance& instance) {
+  if (instance.service.check.kind != SharedCheck::Kind::kUnknown) return false;
+  const MemberInfo* owner = OwnerIn(view, instance.member);
+  return owner != nullptr && (owner->claims->capabilities & kCapabilityEndedProcesses) != 0;
+}
+
 // It omits loopback addresses, which all members of a cluster on one machine can share.
 std::map<Endpoint, std::string> LiveHostsByAddress(const NodeView& view) {
   std::map<Endpoint, std::string> hosts;
@@ -236,6 +244,9 @@ void StaleProber::ListInstances(const ClusterState& state) {
   if (!gossiped.ok()) return;
   for (ServiceInstance& instance : *gossiped) {
     if (instance.member_state != MemberState::kAlive && IsRemoved(instance.member)) continue;
+    if (HasOmittedCheck(*view_, instance)) {
+      instance.service.check = {.kind = SharedCheck::Kind::kPrivate};
+    }
     const bool is_signed = HasSignedAddress(*view_, instance);
     instances_.push_back({.instance = std::move(instance), .is_signed = is_signed});
   }
