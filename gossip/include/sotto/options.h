@@ -25,8 +25,8 @@ struct OptionError {
 // The mechanisms of Lifeguard, one by one. All are on; experiments switch them off to see what each
 // is worth.
 struct LifeguardOptions {
-  // Local health score stretches probe intervals and timeouts. Off: it is kept and told, and
-  // stretches nothing.
+  // The local health score stretches a probe's timeout and duration. Off: the node still reports
+  // the score, but stretches nothing.
   bool health_scaling = true;
   // Relays that hear nothing say so. Off: none is sent, and a failed probe costs one point.
   bool nacks = true;
