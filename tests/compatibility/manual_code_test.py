@@ -15,9 +15,7 @@ import manual_code
 from source_tree import ROOT, clang
 
 # With -isystem, the compiler would hide the warnings in sotto's headers.
-# -Wno-cpp: Debian's Abseil includes <ciso646>, which has a #warning in GCC 16.
-FLAGS = ["-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-Wno-cpp",
-         f"-I{ROOT}/gossip/include"]
+FLAGS = ["-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", f"-I{ROOT}/gossip/include"]
 
 # The structs that a program fills, each with two members, so that every member is omitted once.
 OPTIONS = {
@@ -54,7 +52,10 @@ OPTIONS = {
 
 
 def errors_of(compiler, source):
-    done = subprocess.run([compiler, *FLAGS, source], check=False, text=True, capture_output=True)
+    # docs/building.md asks for this flag if a source includes Abseil itself.
+    own_flags = ["-Wno-cpp"] if '#include "absl/' in source.read_text() else []
+    done = subprocess.run([compiler, *FLAGS, *own_flags, source], check=False, text=True,
+                          capture_output=True)
     return f"{compiler}:\n{done.stderr}" if done.returncode != 0 else ""
 
 

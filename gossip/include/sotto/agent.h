@@ -24,8 +24,7 @@
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
-#include "absl/status/statusor.h"
+#include "sotto/abseil.h"
 #include "sotto/agent_config.h"
 #include "sotto/cluster.h"
 #include "sotto/evict_order.h"

@@ -40,8 +40,7 @@
 #include <variant>
 #include <vector>
 
-#include "absl/status/status.h"
-#include "absl/status/statusor.h"
+#include "sotto/abseil.h"
 #include "sotto/case_book.h"
 #include "sotto/certificate_courier.h"
 #include "sotto/cluster_state.h"

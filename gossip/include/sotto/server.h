@@ -22,8 +22,7 @@
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
-#include "absl/status/statusor.h"
+#include "sotto/abseil.h"
 #include "sotto/agent.h"
 
 namespace sotto {

@@ -8,7 +8,7 @@
 #include <chrono>
 #include <string>
 
-#include "absl/status/status.h"
+#include "sotto/abseil.h"
 #include "sotto/node.h"
 
 namespace sotto {

@@ -23,7 +23,7 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/status/statusor.h"
+#include "sotto/abseil.h"
 #include "sotto/cluster.h"
 #include "sotto/sim_cluster.h"
 
