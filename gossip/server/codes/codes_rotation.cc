@@ -66,9 +66,10 @@ constexpr CodeInfo kRotationPages[] = {
      "one of the clusters."},
     {"KEY_RETURNS", "A retired or removed key cannot be made active again.",
      "A manual edit or a restored backup put an old key back into the Systems or ClusterKeys "
-     "table.",
-     "Write the current key back with `sotto keys verify --repair`. If all other nodes really use "
-     "the old key, run `sotto keys import --from FILE --replace` on this node."},
+     "table. An imported key can also be older than this host's last `sotto keys rotate --now`.",
+     "After an edit or a restore, write the current key back with `sotto keys verify --repair`. If "
+     "all other nodes really use that key, stop this node, run `sotto keys import --from FILE "
+     "--replace` here, and start the node again."},
     {"KEY_REUSED", "An earlier cluster in this database had the active key.",
      "The new cluster kept the key in the Systems table, because another program may read it. "
      "Hosts "
