@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "gossip/agent/enroll/token.h"
+#include "sotto/endpoint_text.h"
 #include "tests/cmd/sotto/fake_daemon.h"
 #include "tests/support/temp_dir.h"
 
@@ -43,6 +45,22 @@ TEST_F(Join, ADamagedTokenIsNotTreatedAsAHostName) {
   EXPECT_NE(Ask({bare}).err.find("TOKEN_INVALID"), std::string::npos);
   EXPECT_NE(Ask({"sotto1-" + bare, "b"}).err.find("TOKEN_INCOMPLETE"), std::string::npos);
   EXPECT_TRUE(daemon_.requests().empty());
+}
+
+TEST_F(Join, AnOptionsSecondValueIsRefusedInsteadOfIgnored) {
+  InviteToken invite;
+  invite.addresses = {*ParseEndpoint("127.0.0.1:1")};
+  const std::string token = ToString(invite);
+  const auto is_refused = [this](std::vector<std::string> words) {
+    // The invalid name ends the command before it contacts the issuer.
+    words.insert(words.end(), {"--dir", dir_.File("node"), "--name", "a b"});
+    return Ask(words).err.find("Repeat --tag") != std::string::npos;
+  };
+  EXPECT_TRUE(is_refused({token, "--tag", "a=b", "c=d"}));
+  EXPECT_TRUE(is_refused({"--bind", "127.0.0.1:2", "127.0.0.1:3", token}));
+  EXPECT_TRUE(is_refused({token, "--advertise", "127.0.0.1:2", "127.0.0.1:3"}));
+  EXPECT_FALSE(is_refused({"--tag", "a=b", token.substr(0, 40), token.substr(40)}));
+  EXPECT_FALSE(is_refused({"token:", token}));
 }
 
 }  // namespace

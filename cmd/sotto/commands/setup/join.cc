@@ -7,6 +7,7 @@
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/commands/setup/token_text.h"
+#include "cmd/sotto/complaint.h"
 #include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -50,7 +51,16 @@ struct JoinFlags : JoinHostFlags {
   std::string token_file;
 };
 
+// Pasted text may surround a token, so an option's second value would be ignored without this.
+absl::Status CheckNoSecondValue(const JoinFlags& flags) {
+  const bool has_values = !flags.tags.empty() || !flags.bind.empty() || !flags.advertise.empty();
+  if (!has_values || !HasWordBesideToken(flags.words)) return absl::OkStatus();
+  return UsageStatus("an argument is neither part of the token nor the value of an option",
+                     "Repeat --tag, --bind or --advertise for each value: --tag a=b --tag c=d");
+}
+
 absl::StatusOr<int> Run(Context& context, const JoinFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckNoSecondValue(flags));
   SOTTO_ASSIGN_OR_RETURN(const auto token, ReadToken(context, flags.words, flags.token_file));
   return token.has_value() ? RunJoinHost(context, *token, flags) : RunJoin(context, flags.words);
 }

@@ -88,6 +88,11 @@ absl::StatusOr<std::optional<InviteToken>> TokenFromFile(Context& context,
 
 }  // namespace
 
+bool HasWordBesideToken(const std::vector<std::string>& words) {
+  return words.size() > 1 && (FindToken(absl::StrJoin(words.begin() + 1, words.end(), " ")).ok() ||
+                              FindToken(absl::StrJoin(words.begin(), words.end() - 1, " ")).ok());
+}
+
 absl::StatusOr<std::string> ReadInputFile(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   if (file.is_open()) return ReadAll(file, path);

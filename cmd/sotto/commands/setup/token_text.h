@@ -21,6 +21,9 @@ absl::StatusOr<std::optional<InviteToken>> ReadToken(Context& context,
                                                      const std::vector<std::string>& words,
                                                      const std::string& token_file);
 
+// Whether the words have a token that is complete without the first word, or without the last.
+bool HasWordBesideToken(const std::vector<std::string>& words);
+
 // Reads a small file or a pipe that the user named. The caller wipes the result.
 // FILE_MISSING, FILE_UNREADABLE, FILE_TOO_LONG.
 absl::StatusOr<std::string> ReadInputFile(const std::string& path);
