@@ -351,14 +351,16 @@ std::vector<X509*> AnchorsIn(X509_STORE_CTX* context) {
   return anchors;
 }
 
+bool LacksAnchor(int error) {
+  return IsOneOf(error, {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
+                         X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
+                         X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT});
+}
+
 // If the chain lacks an anchor because that is one of `invalid`, its date is the real error.
 int ExplainByDates(int error, STACK_OF(X509) * chain, const std::vector<X509*>& invalid,
                    int64_t now_unix_s) {
-  if (!IsOneOf(error, {X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
-                       X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
-                       X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT})) {
-    return error;
-  }
+  if (!LacksAnchor(error)) return error;
   for (X509* anchor : invalid) {
     for (X509* x509 : chain) {
       if (X509_cmp(anchor, x509) != 0 && X509_check_issued(anchor, x509) != X509_V_OK) continue;
@@ -367,6 +369,34 @@ int ExplainByDates(int error, STACK_OF(X509) * chain, const std::vector<X509*>& 
     }
   }
   return error;
+}
+
+int CheckServerRules(STACK_OF(X509) * chain, STACK_OF(X509) * trusted, STACK_OF(X509) * shown) {
+  if (!IsForServers(chain)) return X509_V_ERR_INVALID_PURPOSE;
+  if (const ChainVerdict strength = CheckStrength(chain); strength.is_weak) return strength.error;
+  return CheckMissingRules(chain, trusted, shown).error;
+}
+
+// BoringSSL can end a chain at a pinned leaf. OpenSSL also checks the CAs that it finds above it.
+// The leaf of `accepted` is already trusted, so this chain needs no anchor.
+int VerifyAbovePinnedLeaf(X509_STORE_CTX* accepted, std::vector<X509*> anchors,
+                          STACK_OF(X509) * shown) {
+  X509* leaf = X509_STORE_CTX_get0_cert(accepted);
+  std::erase_if(anchors, [leaf](const X509* anchor) { return X509_cmp(anchor, leaf) == 0; });
+  const X509StackView trusted_stack = StackOf(anchors);
+  const X509StoreCtxPtr context(X509_STORE_CTX_new());
+  if (!context ||
+      X509_STORE_CTX_init(context.get(), X509_STORE_CTX_get0_store(accepted), leaf, shown) != 1 ||
+      X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(context.get()),
+                             X509_STORE_CTX_get0_param(accepted)) != 1) {
+    return X509_V_ERR_OUT_OF_MEM;
+  }
+  X509_STORE_CTX_set0_trusted_stack(context.get(), trusted_stack.get());
+  X509_STORE_CTX_set_verify_cb(context.get(), [](int preverified, X509_STORE_CTX* failed) {
+    return preverified == 1 || LacksAnchor(X509_STORE_CTX_get_error(failed)) ? 1 : 0;
+  });
+  if (const int error = LibraryVerdict(context.get()).error; error != X509_V_OK) return error;
+  return CheckServerRules(X509_STORE_CTX_get0_chain(context.get()), trusted_stack.get(), shown);
 }
 
 // BoringSSL extends a chain through all trusted certificates, and then checks the dates of each. So
@@ -383,9 +413,9 @@ int VerifyServerChain(X509_STORE_CTX* context, int64_t now_unix_s) {
   const int error = LibraryVerdict(context).error;
   STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context);
   if (error != X509_V_OK) return ExplainByDates(error, chain, invalid, now_unix_s);
-  if (!IsForServers(chain)) return X509_V_ERR_INVALID_PURPOSE;
-  if (const ChainVerdict strength = CheckStrength(chain); strength.is_weak) return strength.error;
-  return CheckMissingRules(chain, trusted_stack.get(), shown_stack.get()).error;
+  const int broken_rule = CheckServerRules(chain, trusted_stack.get(), shown_stack.get());
+  if (broken_rule != X509_V_OK || CountOf(chain) > 1) return broken_rule;
+  return VerifyAbovePinnedLeaf(context, valid, shown_stack.get());
 }
 
 }  // namespace

@@ -350,6 +350,27 @@ TEST_F(ChainTableTest, HttpsChecksNeedAChainForServers) {
   }
 }
 
+TEST_F(ChainTableTest, HttpsChecksVerifyTheCasAboveAPinnedLeaf) {
+  const ChainCase good{"good", {{}, {}, {}}};
+  const auto copy_of_ca = [this](const Link& link) { return Issue({"copy", {{}, link, {}}}, 1); };
+  const std::string root = Issue(good, 0);
+  const std::string expired = copy_of_ca({.options = "-days -1"});
+  const std::string for_clients = copy_of_ca({"extendedKeyUsage=clientAuth"});
+  const std::string limited = copy_of_ca(Limits("permitted;URI:test"));
+  const std::string ca = Issue(good, 1);
+  const std::string other_leaf = Issue({"other", {{}, {}, {.subject = "/CN=other"}}}, 2);
+  const std::string leaf = Issue(good, 2);
+  EXPECT_EQ(HttpsVerdict(good, leaf, leaf), X509_V_OK);
+  EXPECT_EQ(HttpsVerdict(good, leaf, leaf + ca + root), X509_V_OK);
+  EXPECT_EQ(HttpsVerdict(good, leaf + ca, leaf), X509_V_OK);
+  EXPECT_EQ(HttpsVerdict(good, leaf + root, leaf + expired + ca), X509_V_OK);
+  EXPECT_EQ(HttpsVerdict(good, leaf, leaf + expired), X509_V_ERR_CERT_HAS_EXPIRED);
+  EXPECT_EQ(HttpsVerdict(good, leaf + root, leaf + for_clients), X509_V_ERR_INVALID_PURPOSE);
+  EXPECT_EQ(HttpsVerdict(good, leaf + limited, leaf), X509_V_ERR_PERMITTED_VIOLATION);
+  EXPECT_EQ(HttpsVerdict(good, other_leaf, leaf + ca),
+            X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY);
+}
+
 // The subject and the URI count as names too. A CA bundle cannot hold such a large certificate.
 TEST_F(ChainTableTest, NamesTimesConstraintsAreLimited) {
   const Link limits = Limits(Repeated("permitted;DNS:a", 1024));
