@@ -200,7 +200,8 @@ bool IsStrong(const X509* x509, bool is_anchor) {
   return is_anchor || !IsOneOf(digest, {NID_md4, NID_md5, NID_sha1});
 }
 
-// BoringSSL skips an anchor's extensions, and ignores some that OpenSSL enforces or parses.
+// BoringSSL ignores some extensions that OpenSSL enforces or parses. Version 0.20260813.0 skips
+// those of an anchor. Only BoringSSL accepts the critical extension of a Merkle tree CA.
 int CheckExtensions(const X509* x509) {
   for (int i = 0; i < X509_get_ext_count(x509); ++i) {
     const X509_EXTENSION* extension = X509_get_ext(x509, i);
@@ -296,7 +297,7 @@ ChainVerdict CheckMissingRules(STACK_OF(X509) * chain, STACK_OF(X509) * trusted,
       return {X509_V_ERR_INVALID_CA, i};
     }
     if (IsSelfSignedUnclear(x509, is_anchor)) return {X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, i};
-    // BoringSSL ignores the path length of an anchor.
+    // BoringSSL 0.20260813.0 ignores the path length of an anchor.
     if (const auto limit = X509_get_pathlen(x509); limit >= 0 && cas_below > limit) {
       return {X509_V_ERR_PATH_LENGTH_EXCEEDED, i};
     }
@@ -328,7 +329,8 @@ X509StackView ShownIn(X509_STORE_CTX* context, int64_t now_unix_s) {
   return ValidFirst(shown, now_unix_s);
 }
 
-// BoringSSL ignores the Netscape type, and the usages of an anchor or of a pinned leaf's chain.
+// BoringSSL ignores the Netscape type. Version 0.20260813.0 also ignores the usages of an anchor or
+// of a pinned leaf's chain.
 bool IsForServers(STACK_OF(X509) * chain) {
   for (int i = 0; i < CountOf(chain); ++i) {
     if (X509_check_purpose(sk_X509_value(chain, i), X509_PURPOSE_SSL_SERVER, i > 0) != 1) {
@@ -399,8 +401,8 @@ int VerifyAbovePinnedLeaf(X509_STORE_CTX* accepted, std::vector<X509*> anchors,
   return CheckServerRules(X509_STORE_CTX_get0_chain(context.get()), trusted_stack.get(), shown);
 }
 
-// BoringSSL extends a chain through all trusted certificates, and then checks the dates of each. So
-// it gets only the valid ones.
+// BoringSSL takes the first trusted certificate that fits, even an expired one. So it gets only the
+// valid ones. Version 0.20260813.0 would also extend a chain through an expired one.
 int VerifyServerChain(X509_STORE_CTX* context, int64_t now_unix_s) {
   std::vector<X509*> valid, invalid;
   for (X509* x509 : AnchorsIn(context)) {
