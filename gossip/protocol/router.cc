@@ -96,6 +96,7 @@ ProtocolRouter& ProtocolRouter::At(Instant now) {
 // Silence during a pause proves nothing: acks and refutations may be waiting in a socket buffer.
 void ProtocolRouter::OnPause(Duration late, Duration unseen) {
   members.OnPause(late);
+  if (members.IsResuming()) gossip.DropOthersAlives();  // Membership::OnPause has the reason
   detector.OnPause(unseen);
   health.OnPause();
   if (late > ctx.options.sync_settle_max) {

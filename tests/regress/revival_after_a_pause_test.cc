@@ -7,8 +7,8 @@ namespace sotto::sim {
 namespace {
 
 TEST(Regress, AResumedNodeRevivesNoStoppedMember) {
-  for (uint64_t seed = 1; seed <= 8; ++seed) {
-    const uint32_t nodes = seed <= 4 ? 5 : 9;
+  for (uint64_t seed = 1; seed <= 16; ++seed) {
+    const uint32_t nodes = (seed - 1) % 8 < 4 ? 5 : 9;
     WorldOptions options{.scenario = "revival_after_a_pause", .seed = seed, .nodes = nodes};
     options.protocol.show_left = options.protocol.show_dead = Duration::Minutes(1);
     options.protocol.keep_left = options.protocol.keep_dead = Duration::Minutes(3);
@@ -16,6 +16,16 @@ TEST(Regress, AResumedNodeRevivesNoStoppedMember) {
     world.StartAll();
     ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(15), "start")) << world.Report();
     const uint32_t frozen = 3, stopped = 4;
+    if (seed > 8) {
+      // The member's new Alive is still in the frozen node's broadcast queue.
+      bool has_news = false;
+      world.Watch([&](uint32_t node, const Event& event) {
+        has_news |= node == frozen && event.member == world.name(stopped);
+      });
+      world.SetTags(stopped, {{"role", "new"}});
+      ASSERT_TRUE(world.RunUntil([&] { return has_news; }, Duration::Seconds(15)));
+      world.Watch({});
+    }
     world.Pause(frozen);
     world.RunFor(Duration::Minutes(1));
     if (seed % 2 == 0) world.Leave(stopped);

@@ -209,6 +209,15 @@ void BroadcastQueue::DropAccusationsBy(std::string_view signer) {
   }
 }
 
+void BroadcastQueue::DropAlivesExcept(std::string_view kept) {
+  for (auto it = entries_.begin(); it != entries_.end();) {
+    const auto next = std::next(it);
+    const Statement& statement = *it->second.statement;
+    if (statement.kind == StatementKind::kAlive && statement.subject != kept) Erase(it);
+    it = next;
+  }
+}
+
 void BroadcastQueue::Erase(Entries::iterator it) {
   Of(it->second.broadcast_class).order.erase(it->second.place);
   expiries_.erase({it->second.expires, it->first.said});

@@ -87,6 +87,8 @@ class BroadcastQueue {
 
   // Withdraws accusations by `signer`.
   void DropAccusationsBy(std::string_view signer);
+  // Withdraws the Alive statements of all members but `kept`.
+  void DropAlivesExcept(std::string_view kept);
 
   size_t size() const { return entries_.size(); }
   size_t size(BroadcastClass broadcast_class) const { return Of(broadcast_class).order.size(); }

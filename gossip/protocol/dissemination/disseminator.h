@@ -33,6 +33,7 @@ class Disseminator {
   // Another member sent a statement that this node knows, so it needs fewer retransmissions.
   void NoteDuplicate(const Statement& statement) { queue_.HeardAgain(statement, TransmitLimit()); }
   void DropOwnAccusations() { queue_.DropAccusationsBy(ctx_.self.name()); }
+  void DropOthersAlives() { queue_.DropAlivesExcept(ctx_.self.name()); }
   const BroadcastQueue& queue() const { return queue_; }
   // How often each broadcast is sent.
   int TransmitLimit() const;
