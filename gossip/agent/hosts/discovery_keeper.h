@@ -113,7 +113,7 @@ std::vector<std::string> JoinCandidates(const std::vector<DiscoveryRow>& rows,
                                         std::mt19937_64& random);
 
 // For a node that is about to start: up to kHintsMax addresses where others are, and where its own
-// row says that a process of its name was, unless that is at `own`. A missing table counts as empty.
+// row says that a process of its name was, unless that is at `own`. A missing table has no rows.
 absl::StatusOr<std::vector<std::string>> FirstHints(const std::shared_ptr<Database>& database,
                                                     const std::string& cluster,
                                                     const std::string& node,
