@@ -40,7 +40,7 @@ bool HasSignedAddress(const NodeView& view, const ServiceInstance& instance) {
 }
 
 // A member whose state is full omits its checks, so no other node can repeat them.
-// COMPAT(0.9.0): such a member never shares its checks, and lacks this capability.
+// COMPAT(0.9.0): its members share no checks either. They lack this capability.
 bool HasOmittedCheck(const NodeView& view, const ServiceInstance& instance) {
   if (instance.service.check.kind != SharedCheck::Kind::kUnknown) return false;
   const MemberInfo* owner = OwnerIn(view, instance.member);
