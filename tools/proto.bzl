@@ -5,6 +5,7 @@ Abseil from source, and those cannot be mixed with the system's Abseil.
 """
 
 load("@rules_cc//cc:defs.bzl", "cc_library")
+load("//tools/clang:precompiled.bzl", "precompiled_copts", "precompiled_deps")
 
 _GENERATE = """
 $(location //tools/deps:protoc) -I{root} --cpp_out=$(BINDIR)/{root} $(SRCS)
@@ -39,7 +40,8 @@ def sotto_proto_library(name, srcs):
         name = name,
         srcs = [name + ".cc"],
         hdrs = headers,
-        copts = [] if root == "." else ["-w", "-fexceptions"],  # see copts.bzl
+        # copts.bzl explains an embedder's flags.
+        copts = precompiled_copts("base") if root == "." else ["-w", "-fexceptions"],
         linkstatic = True,  # see library.bzl
-        deps = ["//tools/deps:protobuf"],
+        deps = ["//tools/deps:protobuf"] + precompiled_deps("base"),
     )

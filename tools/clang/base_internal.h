@@ -1,4 +1,4 @@
-// The system headers that nearly every unit reads. targets.bzl compiles them once for clang.
+// The system headers that many units read. targets.bzl compiles them once for clang.
 #ifndef SOTTO_TOOLS_CLANG_BASE_INTERNAL_H_
 #define SOTTO_TOOLS_CLANG_BASE_INTERNAL_H_
 
@@ -15,6 +15,18 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <boost/asio/awaitable.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/ip/udp.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/redirect_error.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <boost/asio/write.hpp>
+#include <boost/json.hpp>
 #include <charconv>
 #include <chrono>
 #include <cmath>

@@ -19,6 +19,7 @@ def _precompiled_header_impl(ctx):
         cc_toolchain = toolchain,
         feature_configuration = features,
         user_compile_flags = ctx.fragments.cpp.copts + ctx.fragments.cpp.cxxopts,
+        preprocessor_defines = ctx.attr._asio[CcInfo].compilation_context.defines,
         use_pic = True,
     )
     action = {"feature_configuration": features, "action_name": "c++-compile"}
@@ -45,6 +46,7 @@ _precompiled_header = rule(
     attrs = {
         "headers": attr.label_list(allow_files = [".h"]),
         "inputs": attr.label_list(doc = "The system's files, and a check that they exist."),
+        "_asio": attr.label(default = "//tools/deps:asio", doc = "Supplies Asio's settings."),
         "_cc_toolchain": attr.label(default = "@bazel_tools//tools/cpp:current_cc_toolchain"),
     },
     fragments = ["cpp"],
