@@ -12,6 +12,11 @@ def _clang_toolchain_impl(context):
     # clang reports the std::aligned_storage inside Debian's Beast. GCC still checks sotto's code.
     flags = "cxx_flags = ["
     build = context.read("BUILD").replace(flags, flags + '"-Wno-deprecated-declarations", ')
+
+    # lld links three times as fast as gold, which Bazel selects.
+    lld = context.path(find_clang(context)).dirname.get_child("ld.lld")
+    if lld.exists:
+        build = build.replace("-fuse-ld=/usr/bin/ld.gold", "-fuse-ld=%s" % lld)
     context.file("BUILD", build)
 
 _clang_toolchain = repository_rule(

@@ -72,4 +72,44 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 
+// Nothing calls these functions. They make clang store the instantiations that most units need.
+namespace sotto_precompiled {
+
+template <typename T>
+absl::StatusOr<std::vector<T>> UseContainers(const T& value) {
+  std::vector<T> list = {value};
+  list.push_back(value);
+  list.push_back(T{});
+  list.insert(list.end(), list.begin(), list.end());
+  std::ranges::sort(list);
+  std::erase(list, *std::ranges::find(list, value));
+
+  std::set<T> set(list.begin(), list.end());
+  set.insert(value);
+  set.erase(value);
+
+  std::map<std::string, T> map;
+  map[absl::StrJoin(list, "")] = value;
+  map = std::map<std::string, T>(map);
+  map.erase(map.find(absl::StrJoin(set, "")));
+
+  absl::StatusOr<T> result = std::optional<T>(value).value_or(value);
+  result = absl::UnknownError("");
+  return list;
+}
+
+inline void UseTemplates(boost::asio::io_context& io) {
+  UseContainers(std::string()).IgnoreError();
+  UseContainers(int64_t{}).IgnoreError();
+  UseContainers(uint64_t{}).IgnoreError();
+  UseContainers(uint8_t{}).IgnoreError();
+  const std::vector<std::string> words = absl::StrSplit("", ' ');
+  const std::vector<absl::string_view> views = absl::StrSplit("", ' ');
+  boost::asio::steady_timer timer(io);
+  timer.expires_after(std::chrono::seconds(1));
+  timer.cancel();
+}
+
+}  // namespace sotto_precompiled
+
 #endif  // SOTTO_TOOLS_CLANG_BASE_INTERNAL_H_
