@@ -284,8 +284,7 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
     view.generation = held.key->generation();
     view.id = held.key->id();
     view.seals_here = held.key->id() == ring.sealing;
-    view.state =
-        view.seals_here ? "active" : absl::AsciiStrToLower(std::string(ToString(held.state)));
+    view.state = absl::AsciiStrToLower(std::string(ToString(ring.StateOf(held))));
     view.kek = KekText(held.wrapped);
     view.algorithm = held.key->algorithm();
     view.held_here = true;

@@ -39,6 +39,28 @@ TEST(MovedTable, ARotationReportsTheMoveAndNoDiskFault) {
   });
 }
 
+TEST(SharedTable, AHostThatSwitchesKeysDuringAnOutageListsOneActiveKey) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    uint64_t next = 0;
+    a.node->Run([&] { next = AgentOf(a).admin.keys().PrepareKey({.actor = "test"})->generation; });
+    Wait(world, 15);
+    d.storage.is_database_away = true;
+    a.node->Run([&] {
+      EXPECT_TRUE(AgentOf(a).admin.keys().ActivateKey({.generation = next, .actor = "test"}).ok());
+    });
+    Wait(world, 15);
+    EXPECT_EQ(KeyOf(d), KeyOf(a));
+    d.node->Run([&d] {
+      const KeyOverview overview = AgentOf(d).admin.keys().Keys(false, false).value();
+      EXPECT_EQ(overview.keys.size(), 2U);
+      for (const KeyRowView& key : overview.keys) {
+        EXPECT_EQ(key.state, key.id == KeyOf(d) ? "active" : "retired");
+      }
+    });
+    d.storage.is_database_away = false;
+  });
+}
+
 TEST(SharedTable, ALaggingOrLostTableGetsTheKeyBack) {
   for (const bool is_lost : {false, true}) {
     Play({kShared, kSharedWithKek}, [is_lost](World& world, Host& a, Host& b, Host&, Host&) {
