@@ -204,7 +204,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   InternalNodeOptions options;
   options.bind = config.gossip.bind;
   options.advertise = config.gossip.advertise;
-  const bool has_hints = !contacts.hints.empty();
+  const bool may_have_peers = !contacts.hints.empty() || contacts.has_unread_hints;
   options.was_only_member = WasOnlyMember(contacts, parts);
   options.join = std::move(contacts.join);
   options.hints = std::move(contacts.hints);
@@ -245,7 +245,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   auto node = NodeInternals::Start(std::move(options));
   if (!node.ok()) return InTlsSettings(node.status());
   parts.node = *std::move(node);
-  if (has_hints && !PolicyOf(config).peers_return) {
+  if (may_have_peers && !PolicyOf(config).peers_return) {
     // DiscoveryKeeper corrects this when it first reads the rows.
     NodeInternals(*parts.node)
         .ExpectMembersFor(std::chrono::milliseconds(config.discovery.interval.millis()) *

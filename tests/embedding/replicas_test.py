@@ -223,7 +223,8 @@ class ReplicasTest(unittest.TestCase):
         self.variables = {"SOTTO_STORE__URL": "postgres:/db"}
         self.assertEqual(self.attempt(0, "./app").stderr, self.attempt(0, "./sottod").stderr)
 
-    def test_a_leave_warns_about_messages_that_reached_nobody(self):
+    def publish_while_cut_off(self, *statements):
+        """Starts p0, runs the SQL, and lets p1 publish and stop. Returns p1's log."""
         self.timers = {}
         self.network.cut_one_way(0, 1)
         self.network.cut_one_way(1, 0)
@@ -231,10 +232,19 @@ class ReplicasTest(unittest.TestCase):
         self.launch(0)
         wait_for("p0 writes its row", lambda: "discovery_row_written" in self.pods.log("p0"),
                  details=self.pods.log_tails)
+        for statement in statements:
+            self.database.query(statement)
         self.launch_readme_daemon(1)
         wait_for("p1 publishes", lambda: any(self.ticks(1, 1)), details=self.pods.log_tails)
         self.assertEqual(self.pods.stop("p1"), 0)
-        self.assertIn("topics_not_flushed", self.pods.log("p1"))
+        return self.pods.log("p1")
+
+    def test_a_leave_warns_about_messages_that_reached_nobody(self):
+        self.assertIn("topics_not_flushed", self.publish_while_cut_off())
+
+    def test_a_leave_also_warns_if_the_discovery_table_is_unreadable(self):
+        log = self.publish_while_cut_off("REVOKE SELECT ON ClusterDiscovery FROM sotto")
+        self.assertIn("topics_not_flushed", log)
 
     def test_no_option_quotes_a_key(self):
         key = (self.root / "ca.key").read_text()
