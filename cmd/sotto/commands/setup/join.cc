@@ -56,7 +56,8 @@ absl::Status CheckNoSecondValue(const JoinFlags& flags) {
   const bool has_values = !flags.tags.empty() || !flags.bind.empty() || !flags.advertise.empty();
   if (!has_values || !HasWordBesideToken(flags.words)) return absl::OkStatus();
   return UsageStatus("an argument is neither part of the token nor the value of an option",
-                     "Repeat --tag, --bind or --advertise for each value: --tag a=b --tag c=d");
+                     "Repeat --tag, --bind or --advertise for each value: --tag a=b --tag c=d. "
+                     "Remove any text around the token");
 }
 
 absl::StatusOr<int> Run(Context& context, const JoinFlags& flags) {
