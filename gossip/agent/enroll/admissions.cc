@@ -29,6 +29,21 @@
 namespace sotto {
 namespace {
 
+// The record holds a limited number of reused names, and drops the oldest for a new one.
+void LogDroppedRevocations(AgentEnv& env, const ClusterRecord& before) {
+  const TrustStoreRef trust = env.Trust();
+  for (const RecordEntry& entry : before.Entries(kSupersededKind)) {
+    if (trust->record().Find(kSupersededKind, entry.subject) != nullptr) continue;
+    env.Log({LogLevel::kWarn,
+             "revocation_dropped",
+             {{"member", entry.subject},
+              {"message",
+               "the list of reused names is full, so members accept the certificates of this "
+               "name's former hosts until they expire. If you do not trust those hosts, evict "
+               "the name"}}});
+  }
+}
+
 constexpr int kJoinContactsMax = 5;
 // How long a restarted issuer waits for the others before it accepts a join secret alone.
 constexpr Duration kOtherIssuersWait = Duration::Seconds(10);
@@ -419,14 +434,17 @@ absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::Joi
 absl::Status Admissions::Supersede(const Issuer& issuer, const Applicant& applicant) {
   const CertificateIdentity member{options_.cluster, CertificateRole::kNode, applicant.guest.name};
   const int64_t until_ms = applicant.reuse.revoke_until_ms;
-  if (SupersededUntilMs(env_.Trust()->record(), member.name) != applicant.superseded_ms) {
+  const TrustStoreRef before = env_.Trust();
+  if (SupersededUntilMs(before->record(), member.name) != applicant.superseded_ms) {
     return Refused(codes::kNameTaken,
                    absl::StrCat("another host has just joined as ", member.name));
   }
   SOTTO_ASSIGN_OR_RETURN(
       const std::string line,
       issuer.SignEntry(member.cluster, SupersededEntry(applicant.guest, until_ms)));
-  return PublishLines(env_, line);
+  SOTTO_RETURN_IF_ERROR(PublishLines(env_, line));
+  LogDroppedRevocations(env_, before->record());
+  return absl::OkStatus();
 }
 
 // Uses the token and returns the new certificate.

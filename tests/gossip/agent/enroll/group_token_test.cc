@@ -27,6 +27,7 @@ namespace sotto {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 class GroupTest : public JoinTest {
@@ -133,6 +134,26 @@ TEST_F(GroupTest, ATokenReusesItsOwnNameOnceTheHostHasLeft) {
   }
   EXPECT_EQ(node_->Trust()->evictions().size(), 0u);
   EXPECT_FALSE(std::filesystem::exists(AuthorityFolderIn(folder_.path()) + "/former"));
+}
+
+TEST_F(GroupTest, AReusedNameLogsTheRevocationThatItDisplaces) {
+  const InviteToken token = Invite({.group = "web"});
+  const auto reuse = [&](const std::string& name) {
+    Host host = Launch(token, name);
+    Leave(&host, name);
+    SOTTO_EXPECT_OK(Ask(token, name));
+  };
+  const auto issuer = Issuer::Open(folder_.path());
+  SOTTO_ASSERT_OK(issuer);
+  std::string lines;
+  for (int64_t i = 1; i < 1'024; ++i) {
+    lines += *issuer->SignEntry(kCluster, {"superseded", absl::StrCat("old-", i), i, ""});
+  }
+  SOTTO_ASSERT_OK(node_->MergeRecord(lines));
+  reuse("web-1");
+  EXPECT_FALSE(Log().contains("revocation_dropped"));
+  reuse("web-2");
+  EXPECT_THAT(Log(), HasSubstr("revocation_dropped member=old-1 "));
 }
 
 TEST_F(GroupTest, ADeadHostKeepsItsNameUntilItIsForgotten) {
