@@ -142,10 +142,10 @@ class Setup(unittest.TestCase):
         self.assertRegex(self.read("installed"), r" update\n.* install .* libabsl-dev libpq-dev\n")
         self.assertEqual(self.read("asked"), "")
 
-    def test_the_demo_adds_only_clang_to_the_build(self) -> None:
+    def test_the_demo_adds_only_clang_and_lld_to_the_build(self) -> None:
         build, demo, check = (set(self.run_setup(name, "--list")[1].split())
                               for name in ("build", "demo", "check"))
-        self.assertRegex(" ".join(demo - build), r"^clang-\d+$")
+        self.assertRegex(" ".join(sorted(demo - build)), r"^clang-(\d+) lld-\1$")
         self.assertLess(demo, check)
         self.write("absent", "clang-22\n")
         self.assertEqual(self.run_setup("demo", FAKE_ROOT="1")[0], 0)
