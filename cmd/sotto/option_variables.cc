@@ -39,7 +39,7 @@ constexpr CommandVariables kCommandVariables[] = {
     {"sotto doctor", "only"},
     {"sotto event", "file no-coalesce"},
     {"sotto events", "since follow last end-with-daemon"},
-    {"sotto evict", "ca-dir keep-key forgotten access-removed"},
+    {"sotto evict", "ca-dir keep-key forgotten"},
     {"sotto explain", "columns"},
     {"sotto init",
      "name bind advertise tag password-file dir no-start store profile hosts recovery"},

@@ -1,5 +1,4 @@
 // sotto evict: revokes a host's certificates, and waits until the cluster has changed its key.
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -310,10 +309,10 @@ void AddEvict(Verb& root) {
                "Run this after you revoke gw-6's database access")
       .RunWith(RunEvict, flags);
   AddStopLocksFlag(evict, &flags->may_stop_locks);
-  // Not Verb::Switch, which would also read this statement from the environment.
-  evict.app()->add_flag("--access-removed", flags->access_removed,
-                        "Record that the evicted host can no longer read the shared database, and "
-                        "change the key again");
+  // This flag has no environment variable, because a leftover one would make a false statement.
+  evict.Switch("--access-removed", &flags->access_removed,
+               "Record that the evicted host can no longer read the shared database, and "
+               "change the key again");
 }
 
 }  // namespace sotto::cli
