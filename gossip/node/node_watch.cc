@@ -8,7 +8,7 @@ namespace sotto {
 namespace {
 
 // Items of one subscription in a row, before others have their turn.
-constexpr int kItemsPerTurn = 64;
+constexpr int kWatchItemsPerTurn = 64;
 
 }  // namespace
 
@@ -75,7 +75,7 @@ bool WatchQueue::Next(WatchItem* item) {
 
 void WatchQueue::Drain() {
   bool more = true;
-  for (int i = 0; i < kItemsPerTurn; ++i) {
+  for (int i = 0; i < kWatchItemsPerTurn; ++i) {
     // Looks for the item while it already counts as running: Close() either waits for it or is
     // seen.
     const bool ran = runner_->Run(this, [&] {

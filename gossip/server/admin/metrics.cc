@@ -23,8 +23,9 @@ namespace {
 
 using Labels = MetricFamily::Labels;
 
-constexpr std::array kStates = {MemberState::kAlive, MemberState::kSuspect, MemberState::kDead,
-                                MemberState::kLeft, MemberState::kForgotten};
+constexpr std::array kMemberStates = {MemberState::kAlive, MemberState::kSuspect,
+                                      MemberState::kDead, MemberState::kLeft,
+                                      MemberState::kForgotten};
 
 // Collects metric families in creation order. Add() appends a series to the latest family.
 class Families {
@@ -189,7 +190,7 @@ std::vector<const MemberInfo*> MembersWithSeries(std::vector<const MemberInfo*> 
 void AddMembers(const DaemonSnapshot& s, Families& out) {
   const NodeView& view = *s.view;
   std::vector<const MemberInfo*> shown;
-  std::array<size_t, kStates.size()> counts{};
+  std::array<size_t, kMemberStates.size()> counts{};
   for (const MemberInfo* listed : ListedMembers(s)) {
     const MemberInfo& member = *listed;
     if (!IsShown(s, member)) continue;
@@ -198,7 +199,7 @@ void AddMembers(const DaemonSnapshot& s, Families& out) {
   }
   out.Gauge("sotto_members",
             "Number of members by state, as seen by this node and including this node");
-  for (const MemberState state : kStates) {
+  for (const MemberState state : kMemberStates) {
     if (state == MemberState::kForgotten) continue;  // never shown
     out.Add({{"state", Word(state)}}, counts[static_cast<size_t>(state)]);
   }
@@ -207,7 +208,7 @@ void AddMembers(const DaemonSnapshot& s, Families& out) {
     out.Gauge("sotto_member_state",
               "1 for the current state of each member, 0 for the other states");
     for (const MemberInfo* member : shown) {
-      for (const MemberState state : kStates) {
+      for (const MemberState state : kMemberStates) {
         if (state == MemberState::kForgotten) continue;
         out.Add({{"member", member->name}, {"state", Word(state)}}, member->state == state);
       }
