@@ -63,6 +63,14 @@ bool IsKnown(std::string_view label) {
 
 bool IsBase64(char c) { return absl::ascii_isalnum(c) || c == '+' || c == '/' || c == '='; }
 
+// Empty if `ber` starts with no SEQUENCE. Unlike TakeDerValue, it accepts an indefinite length.
+std::string_view AfterSequenceHeader(std::string_view ber) {
+  if (ber.size() < 2 || ber[0] != kDerSequence) return {};
+  const auto length = static_cast<uint8_t>(ber[1]);
+  const size_t length_bytes = length < 0x80 ? 0 : length - 0x80U;
+  return ber.substr(std::min(ber.size(), 2 + length_bytes));
+}
+
 }  // namespace
 
 bool PemBlock::IsSealed() const {
@@ -159,9 +167,14 @@ DerValue TakeDerValue(std::string_view* bytes) {
 
 std::string_view ContainerLabel(std::string_view der) {
   // Both start with the OID of a PKCS #7 content type. PKCS #12 has its version, 3, before that.
-  const size_t oid = der.substr(0, 32).find("\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07");
-  if (oid == std::string_view::npos) return "";
-  return der.find("\x02\x01\x03") < oid ? "PKCS12" : "PKCS7";
+  constexpr std::string_view kContentType = "\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07";
+  constexpr std::string_view kVersion = "\x02\x01\x03";
+  const std::string_view fields = AfterSequenceHeader(der);
+  if (fields.starts_with(kContentType)) return "PKCS7";
+  const bool is_pkcs12 =
+      fields.starts_with(kVersion) &&
+      AfterSequenceHeader(fields.substr(kVersion.size())).starts_with(kContentType);
+  return is_pkcs12 ? "PKCS12" : "";
 }
 
 absl::Status WithCode(const absl::Status& status, std::string_view code) {
