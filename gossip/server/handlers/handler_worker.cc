@@ -197,9 +197,8 @@ void HandlerWorker::RunOne(const HandlerJob& job, const Setup& setup) {
 
 void HandlerWorker::Finish(const Setup& setup, const absl::Status& status,
                            const std::string& error_text) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (stopping_ || &setup != setup_.get()) return;
+  // The counts belong to the current configuration, but an interrupted run is still logged.
+  if (const std::lock_guard lock(mutex_); !stopping_ && &setup == setup_.get()) {
     ++stats_.runs;
     stats_.failed += status.ok() ? 0 : 1;
     stats_.last_error = status.ok() ? "" : Describe(status);

@@ -500,6 +500,22 @@ TEST_F(RunnerTest, AChangeOfHandlersLeavesTheOthersAlone) {
   EXPECT_TRUE(WaitForRuns(3));
 }
 
+TEST_F(RunnerTest, ARunThatAStopOrAReloadInterruptsIsLogged) {
+  for (const std::string how : {"stop", "reload"}) {
+    const std::string started = dir_.File(how + ".started");
+    Start({Config({"*"}, how, "echo yes > " + started + "; exec sleep 1000")});
+    Died("gw-3");
+    ASSERT_TRUE(Eventually([&] { return !ReadFile(started).empty(); }, seconds(20)));
+    if (how == "stop") {
+      runner_->Stop();
+    } else {
+      runner_->Replace({});
+    }
+    EXPECT_THAT(Log(),
+                ::testing::ContainsRegex("handler_failed code=HANDLER_STOPPED .*/" + how + ": "));
+  }
+}
+
 TEST_F(RunnerTest, ItsThreadsHaveAName) {
   Start({Config({"*"}, "h", "true")});
   Died("gw-3");
