@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "gossip/base/error_details.h"
 #include "sotto/coded_error.h"
 
 namespace sotto {
@@ -85,15 +86,19 @@ VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::V
 absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name) {
   using Kind = absl::StatusCode;
   const std::string problems = DescribeVoterProblems(result.voters);
+  if (result.is_evicted && result.outcome == Outcome::kNoMajority) {
+    return AdvisedError(
+        Kind::kUnavailable, codes::kLockNoMajority,
+        absl::StrCat(result.is_from_database ? "locks from the database are unavailable"
+                                             : "no majority of the lock voters is available",
+                     ", because this node was evicted. Run `sotto status` to see how it can "
+                     "join again"));
+  }
   if (result.is_from_database && result.outcome == Outcome::kNoMajority) {
     return CodedError(
         Kind::kUnavailable, codes::kLockNoMajority,
         "locks from the database are unavailable: " +
             (result.problem.empty() ? "the renewal was not accepted" : result.problem));
-  }
-  if (result.is_evicted && result.outcome == Outcome::kNoMajority) {
-    return CodedError(Kind::kUnavailable, codes::kLockNoMajority,
-                      "no majority of the lock voters is available, because this node was evicted");
   }
   if (result.is_cut_off &&
       (result.outcome == Outcome::kNoVoters || result.outcome == Outcome::kNeedsReset)) {

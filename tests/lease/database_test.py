@@ -19,8 +19,9 @@ import unittest
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 sys.path.append(os.path.dirname(__file__))
+import postgres  # noqa: E402
 from host_network import HostNetwork  # noqa: E402
-from local_cluster import skip_without_root, temporary_directory  # noqa: E402
+from local_cluster import Cluster, skip_without_root, temporary_directory  # noqa: E402
 from lock_databases import MariadbServer, PostgresServer, Relay, Replicas  # noqa: E402
 from lock_trial import TTL_S, Trial  # noqa: E402
 from waiting import wait_for  # noqa: E402
@@ -455,6 +456,26 @@ class MixedSettingsTest(unittest.TestCase):
         done = replicas.attempt(name, "lock", "job", "--ttl", "2s", "--no-wait", "--", "true")
         self.assertIn("LOCK_NO_MAJORITY", done.stderr)
         self.assertRegex(replicas.call(1, "leases")["problem"], rf"{voter}\. ")
+
+
+class EvictedHostTest(unittest.TestCase):
+    def test_a_refused_lock_advises_a_rejoin_and_no_repair(self):
+        skip_without_root()
+        flags = self.enterContext(postgres.on_loopback()).store_flags()
+        cluster = self.enterContext(Cluster(self.enterContext(temporary_directory()),
+                                            profile="local"))
+        cluster.host("a").settings["locks.granted_by"] = "database"
+        cluster.init("a", *flags)
+        cluster.join("b", cluster.invite("a"), start=False)
+        cluster.host("b").settings = {"locks.granted_by": "database", "store.url": flags[1],
+                                      "store.password_file": flags[3]}
+        cluster.start("b")
+        cluster.wait_for_members()
+        cluster.run("a", "evict", "b", "--yes", "--keep-key")
+        wait_for("b learns of its eviction", lambda: "node_evicted" in cluster.log("b"))
+        refusal = cluster.attempt("b", "lock", "job", "--wait", "2s", "--", "true").stderr
+        self.assertRegex(refusal, r"(?s)LOCK_NO_MAJORITY.*evicted.*join\s+again")
+        self.assertNotIn("repair", refusal)
 
 
 class SurfacesTest(unittest.TestCase):

@@ -131,6 +131,7 @@ class DatabaseLeases final : public LeaseEngine {
     if (output.request) Start(*output.request);
     for (lease::Result& result : output.results) {
       result.is_from_database = true;
+      result.is_evicted = is_evicted_;
       if (result.problem.empty()) result.without_setting = without_setting_;
     }
     // The driver's thread would exit if it had no next wake-up.
