@@ -45,8 +45,11 @@ def _targets_of(root, package, found_units=None):
                 found_units.append([f"{package}/{file}" for file in rest if file in matches])
                 rest = [file for file in rest if file not in matches]
 
+    def sotto_program(name, deps):
+        cc_library(name, srcs=["main.cc"], deps=deps)
+
     scope = _Quiet(cc_library=cc_library, cc_binary=cc_library, sotto_proto_library=cc_library,
-                   sotto_library=sotto_library, glob=glob,
+                   sotto_library=sotto_library, sotto_program=sotto_program, glob=glob,
                    load=lambda *a, **k: None, package=lambda *a, **k: None,
                    select=lambda choices: [])
     path = os.path.join(folder, "BUILD.bazel")
