@@ -46,6 +46,15 @@ VoterWords WordsOf(ReplyCode code) {
   }
 }
 
+absl::Status EvictedError(const lease::Result& result) {
+  return AdvisedError(
+      absl::StatusCode::kUnavailable, codes::kLockNoMajority,
+      absl::StrCat(result.is_from_database ? "locks from the database are unavailable"
+                                           : "no majority of the lock voters is available",
+                   ", because this node was evicted. Run `sotto status` to see how it can join "
+                   "again"));
+}
+
 }  // namespace
 
 std::string_view VoterStateOf(ReplyCode code) {
@@ -86,14 +95,7 @@ VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::V
 absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name) {
   using Kind = absl::StatusCode;
   const std::string problems = DescribeVoterProblems(result.voters);
-  if (result.is_evicted && result.outcome == Outcome::kNoMajority) {
-    return AdvisedError(
-        Kind::kUnavailable, codes::kLockNoMajority,
-        absl::StrCat(result.is_from_database ? "locks from the database are unavailable"
-                                             : "no majority of the lock voters is available",
-                     ", because this node was evicted. Run `sotto status` to see how it can "
-                     "join again"));
-  }
+  if (result.outcome == Outcome::kNoMajority && result.is_evicted) return EvictedError(result);
   if (result.is_from_database && result.outcome == Outcome::kNoMajority) {
     return CodedError(
         Kind::kUnavailable, codes::kLockNoMajority,

@@ -41,24 +41,24 @@ api::Strings AddressesOf(const std::vector<Endpoint>& endpoints) {
   return out;
 }
 
-api::Incarnation ToApi(Incarnation incarnation) {
+api::Incarnation AdminToApi(Incarnation incarnation) {
   return {incarnation.boot_number(), incarnation.counter()};
 }
 
-api::Map<std::string> ToApi(const std::vector<Tag>& tags) {
+api::Map<std::string> AdminToApi(const std::vector<Tag>& tags) {
   api::Map<std::string> out;
   for (const Tag& tag : tags) out.emplace_back(tag.key, tag.value);
   return out;
 }
 
-api::Member ToApi(const DaemonSnapshot& s, const MemberInfo& member) {
+api::Member AdminToApi(const DaemonSnapshot& s, const MemberInfo& member) {
   api::Member out{.name = member.name,
                   .self = member.is_self,
                   .state = std::string(ToString(member.state)),
                   .since_s = std::max(0.0, Seconds(s.now - member.since)),
                   .addresses = AddressesOf(member.claims->addresses),
-                  .tags = ToApi(member.claims->tags),
-                  .incarnation = ToApi(member.incarnation),
+                  .tags = AdminToApi(member.claims->tags),
+                  .incarnation = AdminToApi(member.incarnation),
                   .boot_id = Hex(member.claims->boot_id.bytes),
                   .suspected_by = member.accusers,
                   .version = member.claims->software};
@@ -74,7 +74,7 @@ api::Member ToApi(const DaemonSnapshot& s, const MemberInfo& member) {
   return out;
 }
 
-api::Certificate ToApi(const CertificateSummary& c, int64_t now_unix_ms) {
+api::Certificate AdminToApi(const CertificateSummary& c, int64_t now_unix_ms) {
   return {.use = c.use,
           .subject = c.subject,
           .issuer = c.issuer,
@@ -98,7 +98,7 @@ api::MemberCounts CountMembers(const DaemonSnapshot& s) {
           .forgotten = of(MemberState::kForgotten)};
 }
 
-api::Standing ToApi(const Standing& standing) {
+api::Standing AdminToApi(const Standing& standing) {
   return {.announced = standing.announced,
           .isolated = standing.isolated,
           .minority = standing.minority,
@@ -135,7 +135,7 @@ api::SyncCounts SyncsOf(const NodeStats& stats) {
           .refused = {stats.refusals.begin(), stats.refusals.end()}};
 }
 
-api::StoreStatus ToApi(const StoreSummary& store) {
+api::StoreStatus AdminToApi(const StoreSummary& store) {
   return {{.url = store.url, .ok = store.ok, .code = store.code, .message = Shorten(store.message)},
           store.last_read_s_ago,
           store.read_ms};
@@ -156,13 +156,13 @@ api::KeyInUse KeyInUseOf(const DaemonSnapshot& s) {
 std::optional<api::NodeCertificate> NodeCertificateOf(const DaemonSnapshot& s) {
   for (const CertificateSummary& summary : s.certificates) {
     if (summary.use != "node") continue;
-    const api::Certificate full = ToApi(summary, s.unix_ms);
+    const api::Certificate full = AdminToApi(summary, s.unix_ms);
     return api::NodeCertificate{full.subject, full.not_after, full.valid_s};
   }
   return std::nullopt;
 }
 
-api::Handler ToApi(const HandlerStats& handler) {
+api::Handler AdminToApi(const HandlerStats& handler) {
   return {.on = handler.on,
           .program = handler.program,
           .runs = handler.runs,
@@ -177,7 +177,7 @@ std::string WallTimeOf(const DaemonSnapshot& s, Instant at) {
   return api::FormatUtc(s.unix_ms - (s.now - at).nanos() / 1'000'000);
 }
 
-api::Evidence ToApi(const Evidence& evidence) {
+api::Evidence AdminToApi(const Evidence& evidence) {
   return {.direct_failed = evidence.direct_failed,
           .relays_asked = evidence.relays_asked,
           .relays_nacked = evidence.relays_nacked,
@@ -186,29 +186,29 @@ api::Evidence ToApi(const Evidence& evidence) {
           .health_score = evidence.health_score};
 }
 
-api::Suspicion ToApi(const DaemonSnapshot& s, const SuspicionCase& one) {
+api::Suspicion AdminToApi(const DaemonSnapshot& s, const SuspicionCase& one) {
   api::Suspicion out{.began = WallTimeOf(s, one.began),
-                     .incarnation = ToApi(one.incarnation),
+                     .incarnation = AdminToApi(one.incarnation),
                      .end = std::string(ToString(one.end))};
   if (one.ended) out.ended = WallTimeOf(s, *one.ended);
-  if (one.answered_with) out.answered_with = ToApi(*one.answered_with);
+  if (one.answered_with) out.answered_with = AdminToApi(*one.answered_with);
   for (const Accuser& accuser : one.accusers) {
     out.accusers.push_back({.name = accuser.name,
                             .said = accuser.kind == StatementKind::kDead ? "dead" : "suspect",
                             .heard = WallTimeOf(s, accuser.heard),
                             .text = EvidenceText(accuser)});
-    if (accuser.evidence) out.accusers.back().evidence = ToApi(*accuser.evidence);
+    if (accuser.evidence) out.accusers.back().evidence = AdminToApi(*accuser.evidence);
   }
   return out;
 }
 
-api::Event ToApi(const RingEvent& event) {
+api::Event AdminToApi(const RingEvent& event) {
   api::Event out{.seq = event.seq,
                  .t = api::FormatUtc(event.unix_ms),
                  .event = event.event,
                  .member = event.member,
                  .by = event.by,
-                 .incarnation = ToApi(event.incarnation),
+                 .incarnation = AdminToApi(event.incarnation),
                  .detail = Shorten(event.detail)};
   if (event.said) {
     out.message = {.name = event.said->name,
@@ -242,15 +242,15 @@ std::string StatusJson(const DaemonSnapshot& s) {
                   .views = {.agree = view.views_agree,
                             .known = view.views_known,
                             .set_hash = absl::StrFormat("%016x", view.set_hash.low)},
-                  .standing = ToApi(view.standing),
-                  .incarnation = ToApi(view.incarnation),
+                  .standing = AdminToApi(view.standing),
+                  .incarnation = AdminToApi(view.incarnation),
                   .boot_id = Hex(view.boot_id.bytes),
                   .bound = AddressesOf(view.bound),
                   .advertised = AddressesOf(view.advertised),
                   .key = KeyInUseOf(s),
                   .frames = FramesOf(s.stats),
                   .sync = SyncsOf(s.stats),
-                  .store = ToApi(s.store),
+                  .store = AdminToApi(s.store),
                   .certificate = NodeCertificateOf(s),
                   .embedded = s.is_embedded};
   for (const HealthNote& note : notes) {
@@ -272,7 +272,7 @@ std::string StatusJson(const DaemonSnapshot& s) {
     out.refusals.push_back(
         {api::FormatUtc(refusal.unix_ms), refusal.code, refusal.peer, Shorten(refusal.message)});
   }
-  for (const HandlerStats& handler : s.handlers) out.handlers.push_back(ToApi(handler));
+  for (const HandlerStats& handler : s.handlers) out.handlers.push_back(AdminToApi(handler));
   return Respond(api::kGetStatus, ObserverOf(s), out);
 }
 
@@ -280,7 +280,7 @@ std::string MembersJson(const DaemonSnapshot& s, bool all) {
   std::vector<api::Member> members;
   for (const MemberInfo* listed : ListedMembers(s)) {
     const MemberInfo& member = *listed;
-    if (all || IsShown(s, member)) members.push_back(ToApi(s, member));
+    if (all || IsShown(s, member)) members.push_back(AdminToApi(s, member));
   }
   return Respond(api::kGetMembers, ObserverOf(s), members);
 }
@@ -290,9 +290,9 @@ absl::StatusOr<std::string> MemberJson(const DaemonSnapshot& s, std::string_view
   for (const MemberInfo* listed : ListedMembers(s)) {
     const MemberInfo& member = *listed;
     if (member.name != name) continue;
-    api::Member out = ToApi(s, member);
+    api::Member out = AdminToApi(s, member);
     std::vector<api::Suspicion>& suspicions = out.cases.emplace();
-    for (const SuspicionCase& one : cases) suspicions.push_back(ToApi(s, one));
+    for (const SuspicionCase& one : cases) suspicions.push_back(AdminToApi(s, one));
     return Respond(api::kGetMember, ObserverOf(s), out);
   }
   return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
@@ -301,13 +301,15 @@ absl::StatusOr<std::string> MemberJson(const DaemonSnapshot& s, std::string_view
 
 std::string EventsJson(const Observer& observer, const EventRing::Page& page) {
   decltype(api::kGetEvents)::Data events;
-  for (const RingEvent& event : page.events) events.push_back(ToApi(event));
+  for (const RingEvent& event : page.events) events.push_back(AdminToApi(event));
   api::Envelope envelope = EnvelopeOf(observer, !page.gap);
   envelope.next = page.next;
   return api::WriteResponse(api::kGetEvents, envelope, &events);
 }
 
-std::string EventJson(const RingEvent& event) { return api::JsonLine(api::ToJson(ToApi(event))); }
+std::string EventJson(const RingEvent& event) {
+  return api::JsonLine(api::ToJson(AdminToApi(event)));
+}
 
 std::string EvictJson(const Observer& observer, std::string_view name,
                       const EvictOutcome& outcome) {
@@ -331,19 +333,19 @@ std::string EvictJson(const Observer& observer, std::string_view name,
 }
 
 std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags) {
-  return Respond(api::kGetTags, observer, ToApi(tags));
+  return Respond(api::kGetTags, observer, AdminToApi(tags));
 }
 
 std::string CertsJson(const DaemonSnapshot& s) {
   std::vector<api::Certificate> rows;
-  for (const CertificateSummary& c : s.certificates) rows.push_back(ToApi(c, s.unix_ms));
+  for (const CertificateSummary& c : s.certificates) rows.push_back(AdminToApi(c, s.unix_ms));
   return Respond(api::kGetCerts, ObserverOf(s), rows);
 }
 
 std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCertificate>& all) {
   std::vector<api::MemberCertificate> rows;
   for (const MemberCertificate& one : all) {
-    rows.push_back({ToApi(one.certificate, observer.unix_ms), one.member, one.is_self,
+    rows.push_back({AdminToApi(one.certificate, observer.unix_ms), one.member, one.is_self,
                     std::string(ToString(one.state)), UtcSeconds(one.renewal_unix_s), one.ca_key,
                     one.group, one.reads_ca_key});
   }
