@@ -207,9 +207,10 @@ class Configuration(unittest.TestCase):
 
     def test_the_compile_flags_have_the_defines_of_the_build(self) -> None:
         defines = self.find(r"(?:defines =|else) \[([^]]*)", "tools/deps/BUILD.bazel")
+        cxx_defines = self.find(r"build --cxxopt=-D(\S+)", ".bazelrc").split()
         # SOTTO_NO_* omits a driver, which the default build never does.
         self.assertCountEqual(self.find(r"-D(.*)", "compile_flags.txt").split(),
-                              re.findall(r'"(?!SOTTO_NO_)(\w\S*)"', defines))
+                              re.findall(r'"(?!SOTTO_NO_)(\w\S*)"', defines) + cxx_defines)
 
     def test_the_workflow_runs_every_part(self) -> None:
         scheduled = self.find(r"part: \[([^]]*)", ".github/workflows/ci.yml").replace(",", "")
