@@ -23,7 +23,7 @@ _clang_toolchain = repository_rule(
     implementation = _clang_toolchain_impl,
     doc = "Defines `toolchain`, as Bazel does for the default compiler.",
     environ = SEARCH_VARIABLES,
-    configure = True,
+    local = True,  # so that a restart finds lld
 )
 
 _INPUTS = """
