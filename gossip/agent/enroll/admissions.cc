@@ -34,13 +34,14 @@ void LogDroppedRevocations(AgentEnv& env, const ClusterRecord& before) {
   const TrustStoreRef trust = env.Trust();
   for (const RecordEntry& entry : before.Entries(kSupersededKind)) {
     if (trust->record().Find(kSupersededKind, entry.subject) != nullptr) continue;
+    if (trust->evictions().UntilMs(entry.subject) >= entry.version) continue;
     env.Log({LogLevel::kWarn,
              "revocation_dropped",
              {{"member", entry.subject},
               {"message",
                "the list of reused names is full, so members accept the certificates of this "
                "name's former hosts until they expire. If you do not trust those hosts, evict "
-               "the name"}}});
+               "the name. That also evicts its current host, and revokes that host's token"}}});
   }
 }
 

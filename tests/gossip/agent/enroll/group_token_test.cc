@@ -154,6 +154,12 @@ TEST_F(GroupTest, AReusedNameLogsTheRevocationThatItDisplaces) {
   EXPECT_FALSE(Log().contains("revocation_dropped"));
   reuse("web-2");
   EXPECT_THAT(Log(), HasSubstr("revocation_dropped member=old-1 "));
+  // An eviction keeps the former hosts out.
+  SOTTO_ASSERT_OK(
+      node_->MergeRecord(*issuer->Evict({kCluster, CertificateRole::kNode, "old-2"}, 2)));
+  reuse("web-3");
+  EXPECT_EQ(node_->Trust()->record().Find("superseded", "old-2"), nullptr);
+  EXPECT_FALSE(Log().contains("revocation_dropped member=old-2 "));
 }
 
 TEST_F(GroupTest, ADeadHostKeepsItsNameUntilItIsForgotten) {
