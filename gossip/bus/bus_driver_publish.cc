@@ -154,9 +154,9 @@ absl::Status BusDriver::CheckSubscribersKnown() {
   if (!LacksSubscribers()) return absl::OkStatus();
   if (HasUnmetMembers()) {
     return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
-                      "the published messages may not have arrived: the database lists other "
-                      "running nodes, but this node has reached none; check TCP and UDP on the "
-                      "gossip port");
+                      "the published messages may not have arrived: this node has reached no "
+                      "member, and the discovery table lists other running nodes or could not be "
+                      "read; check the database, and TCP and UDP on the gossip port");
   }
   return CodedError(
       absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,

@@ -244,7 +244,19 @@ class ReplicasTest(unittest.TestCase):
 
     def test_a_leave_also_warns_if_the_discovery_table_is_unreadable(self):
         log = self.publish_while_cut_off("REVOKE SELECT ON ClusterDiscovery FROM sotto")
-        self.assertIn("topics_not_flushed", log)
+        self.assertRegex(log, "topics_not_flushed.*could not be read")
+
+    def test_a_leave_also_warns_after_a_start_from_the_key_cache(self):
+        self.timers = {"SOTTO_STORE__WHEN_DOWN": "cached-plain"}
+        self.launch(1)
+        wait_for("p1 writes its row", lambda: "discovery_row_written" in self.pods.log("p1"),
+                 details=self.pods.log_tails)
+        self.assertEqual(self.pods.stop("p1"), 0)
+        self.database.crash()
+        self.launch_readme_daemon(1)
+        wait_for("p1 publishes", lambda: any(self.ticks(1, 1)), details=self.pods.log_tails)
+        self.assertEqual(self.pods.stop("p1"), 0)
+        self.assertIn("topics_not_flushed", self.pods.log("p1"))
 
     def test_no_option_quotes_a_key(self):
         key = (self.root / "ca.key").read_text()

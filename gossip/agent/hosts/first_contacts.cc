@@ -136,6 +136,7 @@ FirstContacts ChooseFirstContacts(const AgentConfig& config, uint32_t boot_numbe
   FirstContacts out;
   const std::vector<std::string> ephemeral = TakeEphemeralPeers(config, gone, peers);
   out.join = ContactsOf(config, *peers, boot_number, log);
+  out.has_unread_hints = config.discovery.enabled;
   if (database != nullptr) {
     const AgentConfig::Gossip& gossip = config.gossip;
     // DiscoveryKeeper repeats a failed read, and reports it.
