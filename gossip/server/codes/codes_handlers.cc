@@ -26,7 +26,7 @@ constexpr CodeInfo kHandlersPages[] = {
      "Make the handler faster. Alternatively, set batch = true or a larger queue in its "
      "[[handler]] section."},
     {"HANDLER_STOPPED", "A handler was terminated before it finished.",
-     "The node shut down, or a reload removed the handler.",
+     "The node shut down, or a reload changed or removed the handler.",
      "No action is needed if the shutdown or reload was intended."},
     {"HANDLER_TIMEOUT", "A handler was terminated because it exceeded its timeout.",
      "The handler program is blocked or has too much work to do.",

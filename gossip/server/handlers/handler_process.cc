@@ -161,8 +161,8 @@ class Run {
     ended_ = child_.fd() >= 0 ? (fds[0].revents & POLLIN) != 0 : child_.HasExited();
     if (fds[4].revents != 0 && why_.ok()) {
       why_ = Error(absl::StatusCode::kCancelled, codes::kHandlerStopped,
-                   "the handler was stopped because the node is shutting down or the handler was "
-                   "removed from the configuration");
+                   "the handler was stopped because the node is shutting down, or a reload changed "
+                   "or removed the handler");
     }
   }
 
