@@ -2,7 +2,6 @@
 
 #include <poll.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <ostream>
 
@@ -121,10 +120,10 @@ absl::Status CheckVoterLoss(Context& context, VoterLoss loss, bool has_consent,
   return warn(DescribeRemainingVoters(voters));
 }
 
-// Not Verb::Switch, which would also read the consent from the environment.
+// This flag has no environment variable, because a leftover one would give consent.
 void AddStopLocksFlag(Verb& verb, bool* has_consent) {
-  verb.app()->add_flag("--yes-stop-locks", *has_consent,
-                       "Continue even if the lock voters lose their majority");
+  verb.Switch("--yes-stop-locks", has_consent,
+              "Continue even if the lock voters lose their majority");
 }
 
 void AwaitRestoredVote(Context& context, const ApiClient& client) {
