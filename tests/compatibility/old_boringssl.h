@@ -24,6 +24,11 @@ inline int EncodeConstName(const X509_NAME* name, uint8_t** out) {
 }
 #define i2d_X509_NAME EncodeConstName
 
+inline int FindConstSerial(X509_CRL* list, X509_REVOKED** out, const ASN1_INTEGER* serial) {
+  return X509_CRL_get0_by_serial(list, out, const_cast<ASN1_INTEGER*>(serial));
+}
+#define X509_CRL_get0_by_serial FindConstSerial
+
 // The copy of the list only borrows its objects.
 inline void KeepX509Object(X509_OBJECT*) {}
 #define X509_STORE_get1_objects(store) sk_X509_OBJECT_dup(X509_STORE_get0_objects(store))
