@@ -4,6 +4,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <boost/asio/io_context.hpp>
@@ -159,7 +160,12 @@ TEST_F(NodeReplayTest, RecordedDatagramsAreRejectedAlsoAfterTheSendersRowExpires
   Advance(30, std::chrono::minutes(4));
   replay();
   // The recorded hello shows that the row was gone: it introduces the sender again.
-  EXPECT_NE(StateOf(*receiver, "sender"), MemberState::kLeft);
+  ASSERT_TRUE(Eventually([&] {
+    const auto view = receiver->View();
+    return std::ranges::any_of(view->members, [](const MemberInfo& member) {
+      return member.name == "sender" && member.state != MemberState::kLeft;
+    });
+  }));
   EXPECT_GT(receiver->Stats().drops[static_cast<size_t>(DropReason::kReplayOld)], 0u);
   EXPECT_EQ(receiver->Stats().frames_received, accepted);
   EXPECT_EQ(deliveries, 1);
