@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""What 0.9.0 needs from its peers, and from the files that it finds after a rollback.
+"""What 0.10.0 needs from its peers, and from the files that it finds after a rollback.
 
 This tree may no longer read some of these values, so no other test of it would miss them.
-The numbers are literal, because they are those of 0.9.0.
+The numbers are literal, because they are those of 0.10.0.
 """
 
 import base64
@@ -27,8 +27,9 @@ from make_frame_vectors import Process, frame, key_id, short  # noqa: E402
 from make_protocol_vectors import blob, fixed32, fixed64, number  # noqa: E402
 from waiting import LIMIT_S, wait_for  # noqa: E402
 
-# State, leases, the bus, stream queries, hang-ups, topic prefixes and group rules.
-CAPABILITIES = 1 | 2 | 4 | 8 | 16 | 32 | 64
+# State, leases, the bus, stream queries, hang-ups, topic prefixes, group rules, ended processes,
+# clock tokens and direct events.
+CAPABILITIES = 1 | 2 | 4 | 8 | 16 | 32 | 64 | 256 | 512 | 1024
 DATABASE_LOCKS = 128
 
 
@@ -148,7 +149,7 @@ class PeerNeedsTest(unittest.TestCase):
         return parse(alive[:-64])[22][0]
 
     def test_capability_bits(self):
-        """0.9.0 withholds a feature from a member without its bit, or reports gaps."""
+        """0.10.0 withholds a feature from a member without its bit, or reports gaps."""
         bits = self.capabilities(self.open_stream())
         self.assertEqual(bits & (CAPABILITIES | DATABASE_LOCKS), CAPABILITIES)
 
@@ -160,7 +161,7 @@ class PeerNeedsTest(unittest.TestCase):
         self.assertEqual(bits & (CAPABILITIES | DATABASE_LOCKS), CAPABILITIES | DATABASE_LOCKS)
 
     def test_the_preamble_has_version_1_and_all_digests(self):
-        """0.9.0 takes a missing digest for an old release, even if the record is empty."""
+        """0.10.0 takes a missing digest for an old release, even if the record is empty."""
         preamble = self.open_stream().preamble
         self.assertEqual(preamble[2], [1], "version_min")
         for name, field in ("evicted_digest", 15), ("record_digest", 19), ("history_digest", 20):
@@ -171,7 +172,7 @@ class PeerNeedsTest(unittest.TestCase):
         self.assertIn(3, parse(ack), "complete")
 
     def test_an_issuer_sends_keeps_limits(self):
-        """Without it, a limited host of 0.9.0 refuses to rejoin."""
+        """Without it, a limited host of 0.10.0 refuses to rejoin."""
         self.cluster.init("a")
         token = self.cluster.invite("a").removeprefix("sotto1-").upper()
         secret = base64.b32decode(token[:32])[:16]
@@ -191,7 +192,7 @@ class PeerNeedsTest(unittest.TestCase):
         self.assertEqual(answer.get(60), [1])
 
     def test_a_joining_host_sends_takes_withheld_key(self):
-        """Without it, an issuer of 0.9.0 refuses the host after a restore of the database."""
+        """Without it, an issuer of 0.10.0 refuses the host after a restore of the database."""
         self.openssl("req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out a.crt")
         pin = hashlib.sha256(self.openssl("pkey -in a.key -pubout -outform DER")).digest()[:16]
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
@@ -211,7 +212,7 @@ class PeerNeedsTest(unittest.TestCase):
         self.assertEqual(parse(read_sized(tls.makefile("rb"))).get(50), [1])
 
     def test_the_roster_keeps_its_columns(self):
-        """With 0 in the third column, 0.9.0 refuses `ca rotate` while that host is dead."""
+        """0.10.0 reads them by their positions."""
         cluster = self.cluster
         cluster.init("a")
         cluster.join("b", cluster.invite("a"))

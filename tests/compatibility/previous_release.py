@@ -23,7 +23,7 @@ from typing import NamedTuple
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from bazel_copy import build_copy  # noqa: E402
 from local_cluster import BUILT, ENVIRONMENT, Programs, temporary_directory  # noqa: E402
-from previous_programs import DEBIAN_GCC, SETTINGS, extract  # noqa: E402
+from previous_programs import SETTINGS, extract  # noqa: E402
 from verdict import Difference, Result, find_problems, read_results  # noqa: E402
 from waiting import Failure  # noqa: E402
 
@@ -94,7 +94,7 @@ class Runner:
         targets = [test.target for test in tests if test.is_compiled]
         targets += [target for test in tests for target in NEEDED_TARGETS.get(test.file, [])]
         if targets:
-            built = build_copy(self.tree, targets, f"--repo_env=CC={DEBIAN_GCC}")
+            built = build_copy(self.tree, targets)
             for directory in ("tests/discovery", "tests/e2e", "tests/examples", "docs/examples",
                               "docs/examples/daemon", "cmd/web"):
                 for output in built.glob(f"{directory}/*"):

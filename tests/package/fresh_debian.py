@@ -27,7 +27,7 @@ from typing import Iterator
 
 from debian_host import Debian, Failure, run
 from founding import Founding
-from previous_programs import DEBIAN_GCC, extract, previous_commit
+from previous_programs import extract, previous_commit
 from source_tree import ROOT as SOURCE_ROOT
 from waiting import LIMIT_S, wait_for
 
@@ -79,8 +79,7 @@ def older_tree(work: str, commit: str) -> Iterator[tuple[str, str]]:
 def pack_older(work: str, config: str, commit: str) -> str:
     version = ("--version", f"0.0+{commit}")  # lower than every other
     with older_tree(work, commit) as (tree, base):
-        return pack(tree, f"{work}/older", config, *version, startup=base, CC=DEBIAN_GCC,
-                    PATH=f"{os.path.dirname(DEBIAN_GCC)}:{os.environ['PATH']}")
+        return pack(tree, f"{work}/older", config, *version, startup=base)
 
 
 def as_sotto(command: str) -> str:

@@ -121,8 +121,6 @@ class Schedule(NamedTuple):
         positions = [position for step in steps for position in (step.host, step.other)]
         if max([WORKER if "worker" in features else 0, *positions]) >= size_of(features):
             raise ValueError(f"the schedule needs more than {size_of(features)} hosts")
-        if {"old_release", "http_check"} <= features:
-            raise ValueError("http_check excludes old_release, whose nodes repeat no check")
         return cls(features, steps, *map(_parse_sites, sites))
 
     @classmethod
@@ -132,8 +130,6 @@ class Schedule(NamedTuple):
         features = [name for name in FEATURES if name not in _SIZES and rng.random() < 0.4]
         if rng.random() < 0.4:
             features = [name for name in features if name != "worker"] + [rng.choice([*_SIZES])]
-        if "old_release" in features:  # COMPAT(0.9.0): its nodes repeat no check
-            features = [name for name in features if name != "http_check"]
         hosts = range(size_of(features))
         actions = ["heal", "heal", "voters", "evict"]
         actions += rng.sample([name for name in FAULTS if name not in _NEEDS], 6)

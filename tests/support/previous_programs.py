@@ -19,8 +19,6 @@ from source_tree import ROOT
 from waiting import Failure
 
 SETTINGS = ROOT / "tests/compatibility/previous_release.toml"
-# Releases before 0.10.0 do not build with GCC 16.
-DEBIAN_GCC = "/usr/bin/gcc"
 
 
 def previous_commit() -> str:
@@ -49,8 +47,7 @@ def previous_programs() -> Programs:
     with temporary_directory() as work:
         tree = pathlib.Path(work, "tree")
         extract(previous_commit(), tree)
-        built = build_copy(tree, [f"//cmd/{name}" for name in Programs._fields],
-                           f"--repo_env=CC={DEBIAN_GCC}")
+        built = build_copy(tree, [f"//cmd/{name}" for name in Programs._fields])
         for name in Programs._fields:
             shutil.copy(built / "cmd" / name / name, directory)
     return Programs.at(directory)

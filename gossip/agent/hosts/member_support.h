@@ -17,11 +17,12 @@
 
 namespace sotto {
 
-inline constexpr char kOldestSupportedRelease[] = "0.9.0";
+inline constexpr char kOldestSupportedRelease[] = "0.10.0";
 // Every node of that release sets these bits, including a bare Node.
-inline constexpr uint64_t kRequiredCapabilities = kCapabilityState | kCapabilityBus |
-                                                  kCapabilityStreamQueries | kCapabilityHangUp |
-                                                  kCapabilityTopicPrefixes | kCapabilityGroupRules;
+inline constexpr uint64_t kRequiredCapabilities =
+    kCapabilityState | kCapabilityBus | kCapabilityStreamQueries | kCapabilityHangUp |
+    kCapabilityTopicPrefixes | kCapabilityGroupRules | kCapabilityEndedProcesses |
+    kCapabilityDirectEvents;
 
 // Also false for a member whose claims this node lacks, such as an evicted one.
 inline bool HasRequiredCapabilities(const MemberInfo& member) {

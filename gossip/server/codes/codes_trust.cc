@@ -290,7 +290,7 @@ constexpr CodeInfo kTrustPages[] = {
      "Check the address and port in gossip.join."},
     {"VERSION_MISMATCH", "This node and its peer run incompatible versions.",
      "They have no protocol version in common. As a finding, it names members that run a release "
-     "before 0.9.0. An old version alone is only a note. A member that also lacks a required "
+     "before 0.10.0. An old version alone is only a note. A member that also lacks a required "
      "capability delays scheduled key rotations and planned CA rotations.",
      "Compare the versions with `sotto members -o wide`, and upgrade the older nodes."},
 };

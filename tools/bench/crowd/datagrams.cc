@@ -1,5 +1,6 @@
 #include "tools/bench/crowd/datagrams.h"
 
+#include <algorithm>
 #include <array>
 #include <boost/asio/buffer.hpp>
 #include <memory>
@@ -22,6 +23,15 @@ constexpr Duration kJoinProbeInterval = Duration::Millis(20);
 
 Packet DocumentPacket(const EncodedDocument& document) {
   return {{StateDelta{PrefixOf(document.head->hash), 0, document.entries, ""}}, {document.head}};
+}
+
+// As in a real member, the confirmation of ended processes waits for a ping or an ack.
+Packet ProbePacket(Member& from, Message probe) {
+  Packet packet{{std::move(probe)}, {}};
+  if (const uint64_t confirmed = std::exchange(from.ended_to_confirm, 0)) {
+    packet.messages.emplace_back(EndedProcesses{.confirmed = confirmed});
+  }
+  return packet;
 }
 
 }  // namespace
@@ -90,7 +100,8 @@ void Datagrams::Probe() {
   members_.counters.probes_late += probe_nonce_ != 0 ? 1 : 0;
   probe_nonce_ = has_joined ? members_.rng.Next() : 0;
   probed_ = Now();
-  if (!Send(members_.Random(), {{Ping{probe_nonce_}}, {}})) probe_nonce_ = 0;
+  Member& from = members_.Random();
+  if (!Send(from, ProbePacket(from, Ping{probe_nonce_}))) probe_nonce_ = 0;
   members_.counters.probes += probe_nonce_ != 0 ? 1 : 0;
   sockets_.After(has_joined ? members_.options.probe_interval : kJoinProbeInterval,
                  [this] { Probe(); });
@@ -131,6 +142,11 @@ void Datagrams::OnFrame(Member& to, std::span<const uint8_t> datagram) {
   for (const std::string& bytes : packet.statements) {
     if (const StatementRef statement = members_.Read(bytes)) OnStatement(statement);
   }
+  for (const Message& message : packet.messages) {
+    if (const auto* ended = std::get_if<EndedProcesses>(&message)) {
+      to.ended_to_confirm = std::max(to.ended_to_confirm, ended->through);
+    }
+  }
   for (const Message& message : packet.messages) OnMessage(to, message);
 }
 
@@ -148,7 +164,7 @@ void Datagrams::OnStatement(const StatementRef& statement) {
 
 void Datagrams::OnMessage(Member& to, const Message& message) {
   if (const auto* ping = std::get_if<Ping>(&message)) {
-    Send(to, {{members_.AckOf(ping->nonce)}, {}});
+    Send(to, ProbePacket(to, members_.AckOf(ping->nonce)));
   } else if (const auto* relay = std::get_if<IndirectPing>(&message)) {
     const Member* target = members_.Find(relay->target);
     const bool answers = target != nullptr && target->is_running() && !Loses() && !Loses();

@@ -54,10 +54,11 @@ absl::Status Members::Enroll(size_t index, Member* member) const {
 
 StatementRef Sign(const Member& member, const StatementDraft& draft) {
   StatementDraft current = draft;
-  // Without these bits, the daemon would report the members as unsupported.
+  // The bits of a daemon with default settings.
   current.capabilities = kCapabilityState | kCapabilityLeases | kCapabilityBus |
                          kCapabilityStreamQueries | kCapabilityHangUp | kCapabilityTopicPrefixes |
-                         kCapabilityGroupRules;
+                         kCapabilityGroupRules | kCapabilityEndedProcesses |
+                         kCapabilityClockTokens | kCapabilityDirectEvents;
   absl::StatusOr<StatementRef> statement = SignDraft(current, member.signer);
   SOTTO_CHECK(statement.ok());
   return *std::move(statement);

@@ -45,6 +45,7 @@ struct Member {
   std::unique_ptr<FrameCodec> codec;  // made at its first use
   AnswerOutbox answers;
   bool is_fetching = false;
+  uint64_t ended_to_confirm = 0;  // see EndedProcesses::confirmed
 
   bool is_running() const { return state == MemberState::kAlive; }
 };

@@ -77,15 +77,15 @@ TEST_F(FindingListTest, AMemberReportsOnlyAboutItself) {
 }
 
 TEST_F(FindingListTest, AnOldVersionTextIsOnlyANote) {
-  for (const char* version : {"0.9.0", "0.9.0+2615d0b", "0.10.0", "1.0.0", "", "mine", "0.8"}) {
+  for (const char* version : {"0.10.0", "0.10.0+79b186a", "0.11.0", "1.0.0", "", "mine", "0.8"}) {
     Runs(1, version);
     EXPECT_THAT(Lines(), IsEmpty()) << version;
   }
-  Runs(1, "0.8.10+0ff67e4");
+  Runs(1, "0.9.10+2615d0b");
   ASSERT_THAT(Lines(), ElementsAre("VERSION_MISMATCH"));
   EXPECT_EQ(List()[0].level, NoteLevel::kNote);
   EXPECT_THAT(List()[0].members, ElementsAre("n1"));
-  EXPECT_THAT(List()[0].text, HasSubstr("n1 (0.8.10+0ff67e4)"));
+  EXPECT_THAT(List()[0].text, HasSubstr("n1 (0.9.10+2615d0b)"));
   EXPECT_THAT(MembersLackingCapabilities(*view_), IsEmpty());
 }
 
@@ -97,8 +97,8 @@ TEST_F(FindingListTest, ANodeThatHasNotAnnouncedItselfYetIsSupported) {
 
 TEST_F(FindingListTest, AMissingCapabilityIsAWarningAboutThatMember) {
   Runs(1, "0.8.0");
-  for (const uint64_t bit : {1, 4, 8, 16, 32, 64}) {
-    Runs(2, "0.9.0", kRequiredCapabilities & ~bit);
+  for (const uint64_t bit : {1, 4, 8, 16, 32, 64, 256, 1'024}) {
+    Runs(2, "0.10.0", kRequiredCapabilities & ~bit);
     EXPECT_THAT(MembersLackingCapabilities(*view_), ElementsAre("n2")) << bit;
   }
   Runs(2, "", 0);
