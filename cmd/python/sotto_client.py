@@ -353,10 +353,6 @@ class _Watch:
         with _FORK_LOCK:
             _WATCHES.add(self)
 
-    def is_open(self) -> bool:
-        """Whether sottod has accepted the watch."""
-        return bool(self._id)
-
     def is_due(self) -> bool:
         """Whether the connection is closed, and sottod has not refused it lately."""
         return self._connection.socket is None and time.monotonic() >= self._due
@@ -411,7 +407,6 @@ class _Watch:
         except (BlockingIOError, TimeoutError):
             pass
         except SottoError as error:
-            # COMPAT(0.9.0): such a sottod refuses with API_UNKNOWN_CALL, until it is upgraded.
             self.is_at_limit = error._is_lasting
             if error._is_lasting or error.code != "API_BUSY":
                 self._due = time.monotonic() + _WATCH_CHECK_S
@@ -599,15 +594,9 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                              for each in messages]
         refused: list[tuple[str, bytes]] = []
         if any(topic != unsent[0][0] for topic, _ in unsent):
-            while unsent and self._takes_mixed_batches():
+            while unsent:
                 yield partial(self._post_mixed, unsent, refused)
         yield from (partial(self._post, *each) for each in _batches_by_topic(refused or unsent))
-
-    def _takes_mixed_batches(self) -> bool:
-        # COMPAT(0.9.0): its sottod neither takes such a batch nor watches a publisher.
-        with self._changed:
-            self._keep_watches_open()
-            return any(watch.is_open() for watch in self._watches.values())
 
     def _post_mixed(self, unsent: list[tuple[str, bytes]],
                     refused: list[tuple[str, bytes]]) -> None:
@@ -941,14 +930,7 @@ class Client:
                 patience: float = 30.0) -> Generator[Query, None, None]:
         """Yields the queries with these exact names, from this call until the result's close()."""
         events = self._follow(lambda: "/v1/responders", patience, body={"names": _names(names)})
-        try:
-            next(events)
-        except SottoError as error:
-            if error.code != "API_UNKNOWN_CALL":
-                raise
-            # COMPAT(0.9.0): its sottod lacks the route.
-            raise SottoError("DAEMON_TOO_OLD", "this sottod cannot pass queries to a client",
-                             "it is an older release", "upgrade sottod") from error
+        next(events)
         received = (_query(data) for kind, _, data in events if kind == "query")
         # A query can expire in the socket while the caller is busy.
         return (query for query in received if time.time() < query.expires_at)
@@ -984,14 +966,7 @@ class Client:
     def finish(self) -> None:
         """Promises that all of this node's clients have published everything, so that sottod's
         leave causes no gap. It raises API_BUSY while a publisher is open, also in this process."""
-        try:
-            self.call("POST", "/v1/publishers/finish")
-        except SottoError as error:
-            if error.code != "API_UNKNOWN_CALL":
-                raise
-            # COMPAT(0.9.0): its sottod lacks the route.
-            raise SottoError("DAEMON_TOO_OLD", "this sottod cannot leave without a gap",
-                             "it is an older release", "upgrade sottod") from error
+        self.call("POST", "/v1/publishers/finish")
 
     def _post_batch(self, topic: str, batch: bytes, *, is_mixed: bool = False) -> int:
         """For a batch that names topics, it returns how many messages sottod has published."""

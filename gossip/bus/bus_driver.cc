@@ -252,7 +252,6 @@ void BusDriver::RefreshMembers() {
   for (const MemberInfo& member : host_.Membership().Members(true)) {
     if (member.is_self || (member.claims->capabilities & kCapabilityBus) == 0) continue;
     members.push_back(BusMemberOf(member));
-    members.back().reports_ends = (member.claims->capabilities & kCapabilityEndedProcesses) != 0;
     if (member.owner) members.back().may_use_topic = TopicRuleOf(rules, member.owner->group);
   }
   machine_.SetMembers(members);
@@ -322,8 +321,6 @@ void BusDriver::Step() {
     return is_met;
   });
   is_stepping_ = false;
-  // Until the node has started, the embedder's event loop may not be running.
-  if (host_.Membership().own_alive()) next = machine_.gap_rules().ScheduleStep(now_, next);
   if (next != Instant::Never()) host_.WakeAt(next);
 }
 

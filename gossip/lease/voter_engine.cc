@@ -16,12 +16,6 @@ bool IsLive(const MemberInfo& member) {
   return member.state == MemberState::kAlive || member.state == MemberState::kSuspect;
 }
 
-// COMPAT(0.9.0): a member that is known only from an accusation has announced no capabilities.
-bool IsLiveWithoutClock(const MemberInfo& member) {
-  return IsLive(member) && !member.claims->addresses.empty() &&
-         (member.claims->capabilities & kCapabilityClockTokens) == 0;
-}
-
 // The member table may have dropped an evicted voter, so the result includes such voters too.
 std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease::VoterList& list) {
   const auto is_evicted = [&host](const std::string& name) {
@@ -39,7 +33,7 @@ std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease
     peers.push_back(
         {member.name, has_left,
          member.state == MemberState::kForgotten || (is_down && is_evicted(member.name)),
-         IsLimitedMember(*view, member), IsLiveWithoutClock(member), IsLive(member)});
+         IsLimitedMember(*view, member), IsLive(member)});
   }
   for (const std::string& name : unlisted) {
     if (is_evicted(name)) peers.push_back({.name = name, .is_forgotten = true});

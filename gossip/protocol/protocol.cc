@@ -300,6 +300,7 @@ void Protocol::EnableBus() {
   router_->local.AddCapability(kCapabilityEndedProcesses);
 }
 
+// COMPAT(0.10.0): its tokens ignore the clock while a live voter lacks kCapabilityClockTokens.
 void Protocol::EnableLeases(bool are_from_database) {
   router_->local.AddCapability(kCapabilityLeases | kCapabilityClockTokens |
                                (are_from_database ? kCapabilityDatabaseLocks : 0));

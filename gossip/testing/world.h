@@ -111,7 +111,7 @@ class World {
   void SendLeaseDatagram(uint32_t node, const std::string& to, const std::string& payload);
   // With these options its processes start, and not with the world's.
   void UseProtocol(uint32_t node, const ProtocolOptions& options);
-  // Its next process lacks kCapabilityDirectEvents, so all members gossip their user events.
+  // Its next process lacks kCapabilityDirectEvents, so it gossips its user events.
   void DisableDirectEvents(uint32_t node);
   // Somebody answers each stream to this address with a refusal, though its process runs.
   void ForgeRefusals(uint32_t of, bool forges);

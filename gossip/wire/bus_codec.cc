@@ -72,9 +72,8 @@ struct HeaderEncoder {
     out->mutable_ack()->set_next(ack.next);
     out->mutable_ack()->set_interest(ack.interest);
     out->mutable_ack()->set_has_subscriptions(ack.subscribes);
-    // COMPAT(0.9.0): without this field, a starting publisher waits a second for an Interest.
-    out->mutable_ack()->set_has_no_subscriptions(!ack.subscribes);
-    out->mutable_ack()->set_takes_changes(ack.takes_changes);
+    // COMPAT(0.10.0): without this field, it sends its whole list after each new subscription.
+    out->mutable_ack()->set_takes_changes(true);
     out->mutable_ack()->set_has_room(ack.has_room);
     return {};
   }
@@ -160,7 +159,7 @@ absl::Status AddFrame(std::string_view header, std::string_view data, std::vecto
       break;
     case wire::BusFrame::kAck:
       out->emplace_back(Ack{in.ack().next(), in.ack().interest(), in.ack().has_subscriptions(),
-                            in.ack().takes_changes(), in.ack().has_room()});
+                            in.ack().has_room()});
       break;
     case wire::BusFrame::kReceipt:
       if (in.receipt().verdict() < static_cast<uint32_t>(Outcome::kDelivered) ||

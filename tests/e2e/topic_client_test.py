@@ -245,13 +245,13 @@ class ScriptedDaemon(unittest.TestCase):
         self.listener.listen(128)
 
     def answer(self, payload, reply):
-        """Like 0.9.0, it watches no publisher."""
+        """It refuses to watch the publisher."""
         while True:
             with self.listener.accept()[0] as connection:
                 if not (request := connection.recv(4096)).startswith(b"POST /v1/publishers"):
                     self.assertEqual(request.split()[-1], payload)
                     return connection.sendall(reply)
-                connection.sendall(response(404, "API_UNKNOWN_CALL"))
+                connection.sendall(response(403, "API_FORBIDDEN"))
 
     def test_a_publisher_repeats_only_what_had_no_effect(self):
         publisher = Client(self.path).publisher()
@@ -293,14 +293,6 @@ class ScriptedDaemon(unittest.TestCase):
         post(b"a 1\na\nb 1\nb\nc 1\nc\n", lambda: accept(1))
         post(b"b 1\nb\nc 1\nc\n", lambda: b"")
         self.assertRaisesRegex(SottoError, "DAEMON_GONE", publisher.close)
-
-    def test_finish_says_that_an_older_sottod_cannot_do_it(self):
-        def refuse():
-            with self.listener.accept()[0] as connection:
-                connection.recv(4096)
-                connection.sendall(response(404, "API_UNKNOWN_CALL"))
-        threading.Thread(target=refuse).start()
-        self.assertRaisesRegex(SottoError, "DAEMON_TOO_OLD", Client(self.path, LIMIT_S).finish)
 
     def test_a_timeout_at_any_byte_loses_nothing(self):
         with Client(self.path).subscribe("t") as items:

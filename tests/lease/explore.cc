@@ -247,12 +247,11 @@ void HoldOtherNames(World& world, size_t count) {
 
 int64_t DrawWrongTime(Rng& rng) { return kWrongTimes[rng.Below(std::size(kWrongTimes))]; }
 
-// Any number of clocks can be wrong, and hosts are upgraded and rolled back.
-void ChangeClockOrRelease(World& world) {
+// Any number of clocks can be wrong.
+void ChangeClock(World& world) {
   Rng& rng = world.rng();
   const size_t host = rng.Below(kHosts);
   world.SetTimeOfDay(host, rng.Chance(1, 2) ? kToday : DrawWrongTime(rng));
-  if (rng.Chance(1, 4)) world.host(host).is_previous_release = rng.Chance(1, 3);
 }
 
 // The faults start after `calm`, in which the first voters are named.
@@ -277,7 +276,7 @@ void RunFaults(World& world, Duration calm) {
   const bool changes_voters = rng.Chance(1, 2);
   const bool has_clocks = rng.Chance(1, 2);
   for (int i = 0; i < 40 && world.violation().empty(); ++i) {
-    if (has_clocks) ChangeClockOrRelease(world);
+    if (has_clocks) ChangeClock(world);
     InjectFault(world, changes, changes_voters);
     world.RunFor(Millis(rng, 1'000));
   }

@@ -3,22 +3,6 @@
 #include <algorithm>
 
 namespace sotto::lease {
-namespace {
-
-void DropNameWaits(WaitNames& names) {
-  if (!names) return;
-  for (auto& [hash, wait] : *names) wait = kWholeWait;
-}
-
-// COMPAT(0.9.0): that release neither sends nor reads these fields.
-void DropNewFields(Message& message) {
-  message.unix_ms = 0;
-  DropNameWaits(message.wait_names);
-  if (message.list) DropNameWaits(message.list->wait_names);
-  if (message.proposal) DropNameWaits(message.proposal->wait_names);
-}
-
-}  // namespace
 
 World::World(size_t hosts, uint64_t seed) : rng_(seed), hosts_(hosts), links_(hosts * hosts) {
   for (size_t i = 0; i < hosts; ++i) hosts_[i].name = std::string(1, static_cast<char>('a' + i));
@@ -43,11 +27,9 @@ void World::Start(size_t host) {
     std::vector<Peer> others;
     for (size_t i = 0; i < size(); ++i) {
       if (i != host && network_.groups[i] == network_.groups[host]) {
-        others.push_back(
-            {.name = hosts_[i].name,
-             .is_forgotten = network_.forgotten.contains(i),
-             .is_live_without_clock = hosts_[i].is_previous_release && hosts_[i].machine,
-             .is_live = hosts_[i].machine != nullptr});
+        others.push_back({.name = hosts_[i].name,
+                          .is_forgotten = network_.forgotten.contains(i),
+                          .is_live = hosts_[i].machine != nullptr});
       }
     }
     return others;
@@ -56,9 +38,8 @@ void World::Start(size_t host) {
   own.machine->set_round_trips([this, host](const std::string& name) {
     return LinkOf(host, static_cast<size_t>(name[0] - 'a')).estimate;
   });
-  own.machine->set_time_of_day([this, &own] {
-    return own.is_previous_release ? 0 : own.unix_ms_at_start + (now_ - Instant()).millis();
-  });
+  own.machine->set_time_of_day(
+      [this, &own] { return own.unix_ms_at_start + (now_ - Instant()).millis(); });
   RunHost(host);
 }
 
@@ -164,8 +145,6 @@ void World::Send(size_t from, Outgoing send) {
   const auto to = static_cast<size_t>(send.to[0] - 'a');
   if (network_.cuts.contains({from, to}) || rng_.Chance(network_.loss_percent, 100)) return;
   if (network_.drops && network_.drops(from, to, send.message)) return;
-  if (hosts_[from].is_previous_release || hosts_[to].is_previous_release)
-    DropNewFields(send.message);
   if (rng_.Chance(network_.duplicate_percent, 100)) Send(from, send);
   const bool is_slow = rng_.Chance(network_.slow_percent, 100);
   const Duration longest = is_slow ? network_.slow_delay : Duration::Millis(1);

@@ -31,8 +31,7 @@ class World {
     std::unique_ptr<Machine> machine;  // null while the host is down
     uint64_t boots = 0;
     int64_t clock_per_mille = 1'000;
-    int64_t unix_ms_at_start = 0;      // of the run; by default, the time of day is in 1970
-    bool is_previous_release = false;  // it knows neither clocks nor a wait for each name
+    int64_t unix_ms_at_start = 0;  // of the run; by default, the time of day is in 1970
     StoredState disk;
     bool is_disk_full = false;
     Duration disk_delay;  // added to each write

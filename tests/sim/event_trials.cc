@@ -25,8 +25,8 @@ Duration EventFigures::Delay(size_t per_mille) const {
 
 EventTrials::EventTrials(EventDesign design, uint32_t members, uint64_t seed, Duration observed)
     : world_({.scenario = "event_trials", .seed = seed, .nodes = members}), observed_(observed) {
-  if (design == EventDesign::kGossip) world_.DisableDirectEvents(0);
   for (uint32_t node = 0; node < members; ++node) {
+    if (design == EventDesign::kGossip) world_.DisableDirectEvents(node);
     world_.Start(node);
     world_.RunFor(Duration::Millis(20));
   }

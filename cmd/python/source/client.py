@@ -89,14 +89,7 @@ class Client:
                 patience: float = 30.0) -> Generator[Query, None, None]:
         """Yields the queries with these exact names, from this call until the result's close()."""
         events = self._follow(lambda: "/v1/responders", patience, body={"names": _names(names)})
-        try:
-            next(events)
-        except SottoError as error:
-            if error.code != "API_UNKNOWN_CALL":
-                raise
-            # COMPAT(0.9.0): its sottod lacks the route.
-            raise SottoError("DAEMON_TOO_OLD", "this sottod cannot pass queries to a client",
-                             "it is an older release", "upgrade sottod") from error
+        next(events)
         received = (_query(data) for kind, _, data in events if kind == "query")
         # A query can expire in the socket while the caller is busy.
         return (query for query in received if time.time() < query.expires_at)
@@ -132,14 +125,7 @@ class Client:
     def finish(self) -> None:
         """Promises that all of this node's clients have published everything, so that sottod's
         leave causes no gap. It raises API_BUSY while a publisher is open, also in this process."""
-        try:
-            self.call("POST", "/v1/publishers/finish")
-        except SottoError as error:
-            if error.code != "API_UNKNOWN_CALL":
-                raise
-            # COMPAT(0.9.0): its sottod lacks the route.
-            raise SottoError("DAEMON_TOO_OLD", "this sottod cannot leave without a gap",
-                             "it is an older release", "upgrade sottod") from error
+        self.call("POST", "/v1/publishers/finish")
 
     def _post_batch(self, topic: str, batch: bytes, *, is_mixed: bool = False) -> int:
         """For a batch that names topics, it returns how many messages sottod has published."""

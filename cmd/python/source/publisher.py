@@ -198,15 +198,9 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                              for each in messages]
         refused: list[tuple[str, bytes]] = []
         if any(topic != unsent[0][0] for topic, _ in unsent):
-            while unsent and self._takes_mixed_batches():
+            while unsent:
                 yield partial(self._post_mixed, unsent, refused)
         yield from (partial(self._post, *each) for each in _batches_by_topic(refused or unsent))
-
-    def _takes_mixed_batches(self) -> bool:
-        # COMPAT(0.9.0): its sottod neither takes such a batch nor watches a publisher.
-        with self._changed:
-            self._keep_watches_open()
-            return any(watch.is_open() for watch in self._watches.values())
 
     def _post_mixed(self, unsent: list[tuple[str, bytes]],
                     refused: list[tuple[str, bytes]]) -> None:

@@ -32,10 +32,6 @@ class _Watch:
         with _FORK_LOCK:
             _WATCHES.add(self)
 
-    def is_open(self) -> bool:
-        """Whether sottod has accepted the watch."""
-        return bool(self._id)
-
     def is_due(self) -> bool:
         """Whether the connection is closed, and sottod has not refused it lately."""
         return self._connection.socket is None and time.monotonic() >= self._due
@@ -90,7 +86,6 @@ class _Watch:
         except (BlockingIOError, TimeoutError):
             pass
         except SottoError as error:
-            # COMPAT(0.9.0): such a sottod refuses with API_UNKNOWN_CALL, until it is upgraded.
             self.is_at_limit = error._is_lasting
             if error._is_lasting or error.code != "API_BUSY":
                 self._due = time.monotonic() + _WATCH_CHECK_S

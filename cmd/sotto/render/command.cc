@@ -125,17 +125,6 @@ api::ServicesRequest RequestFor(const ServiceTemplate& source) {
   return request;
 }
 
-// Calls `send` with the request for the template's services.
-absl::Status SendServicesRequest(
-    const ServiceTemplate& source,
-    const std::function<absl::Status(const api::ServicesRequest&)>& send) {
-  const api::ServicesRequest request = RequestFor(source);
-  absl::Status status = send(request);
-  // COMPAT(0.9.0): its daemon refuses `names`, so ask it for all services.
-  if (!request.names.empty() && api::IsUnknownOption(status)) return send({.all = true});
-  return status;
-}
-
 absl::StatusOr<std::vector<api::Member>> MembersFor(Context& context,
                                                     const ServiceTemplate& source) {
   if (!source.needs().members) return std::vector<api::Member>();
@@ -157,12 +146,9 @@ absl::Status CheckHasTags(const ServiceTemplate& source, const boost::json::valu
 absl::StatusOr<std::string> RenderNow(Context& context, const ServiceTemplate& source,
                                       const RenderFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
-  api::Response<std::vector<api::Instance>> answer;
-  const auto call = [&](const api::ServicesRequest& request) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(answer, client.Call(api::kGetServices, request));
-    return absl::OkStatus();
-  };
-  SOTTO_RETURN_IF_ERROR(api::ExplainOldDaemon(SendServicesRequest(source, call)));
+  const auto response = client.Call(api::kGetServices, RequestFor(source));
+  SOTTO_RETURN_IF_ERROR(api::ExplainOldDaemon(response.status()));
+  const api::Response<std::vector<api::Instance>>& answer = *response;
   SOTTO_ASSIGN_OR_RETURN(const auto members, MembersFor(context, source));
   SOTTO_RETURN_IF_ERROR(CheckHasTags(source, answer.json));
   // There are no last lists, so a loop must not drop a failing service unnoticed.
@@ -211,9 +197,7 @@ class RenderLoop {
     handler.tick_s = kRenderTickSeconds;
     while (!interrupt_.raised()) {
       const absl::Status status =
-          SendServicesRequest(source_, [&](const api::ServicesRequest& request) {
-            return client.Watch(api::kGetServicesStream, request, handler);
-          });
+          client.Watch(api::kGetServicesStream, RequestFor(source_), handler);
       is_connected_ = false;
       if (!status.ok()) {
         // A wrong socket or a missing permission shows as a failed start.

@@ -652,7 +652,6 @@ absl::Status Roster::Save() {
     for (const auto& [name, host] : hosts_) {
       const State state = host.state == State::kLive ? State::kDead : host.state;
       const char* mark = host.is_ephemeral ? " ephemeral" : host.was_declared_dead ? " dead" : "";
-      // COMPAT(0.9.0): without the 1, it refuses a CA rotation while the host is down.
       absl::StrAppend(&text, name, host.is_unverified ? " ?" : " ", static_cast<int>(state), " 1 ",
                       host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ", host.readmitted_ms,
                       " ", host.last_boot, mark);

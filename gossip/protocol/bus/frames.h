@@ -96,9 +96,7 @@ struct Ack {
   uint64_t next = 0;        // all batches below this sequence are settled
   uint64_t interest = 0;    // the Interest version in effect
   bool subscribes = false;  // to any topic
-  // COMPAT(0.9.0): it takes each Interest for the whole list.
-  bool takes_changes = false;
-  bool has_room = false;  // for this stream while it is idle
+  bool has_room = false;    // for this stream while it is idle
 };
 
 // The result of a Message. The values up to kFailed are sent in a Receipt.

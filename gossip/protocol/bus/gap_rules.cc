@@ -4,8 +4,6 @@
 #include <cstddef>
 #include <memory>
 
-#include "gossip/protocol/bus/waits.h"
-
 namespace sotto::bus {
 namespace {
 
@@ -13,16 +11,6 @@ namespace {
 constexpr size_t kRemovedPeersKept = 4'096;
 // A suspend of this length is a gap. Such a node has lost packets, and may be taken for dead.
 constexpr Duration kSuspendWithGap = Duration::Seconds(1);
-
-// COMPAT(0.9.0): the other constants are for SetLateStepIsGap.
-// A process needs about this long to join, publish and end, because its first Publish() waits at
-// most this long for a silent member.
-constexpr Duration kPauseWithGap = kFirstPublishWait.floor;
-// A node with subscriptions steps at least this often. The protocol's timers can be too far apart
-// to show such a pause. The part of a pause before the next timer goes unnoticed.
-constexpr Duration kPauseCheckEvery = Duration::Millis(500);
-// After a pause, the members can consider this node dead until its refutation has spread.
-constexpr Duration kSecondGapAfter = Duration::Seconds(5);
 
 }  // namespace
 
@@ -77,36 +65,17 @@ void GapRules::OnPeerRemoved(Instant now, const Peer& peer) {
 }
 
 void GapRules::OnSuspended(Instant now, Duration lasted) {
-  if (lasted >= kSuspendWithGap) return ReportPause(now);
-  suspended_at_ = now;
-  suspended_for_ = suspended_for_ + lasted;
+  if (lasted < kSuspendWithGap) {
+    suspended_at_ = now;
+    suspended_for_ = suspended_for_ + lasted;
+  } else if (!subscriptions_.empty()) {
+    ReportGap(GapReason::kOverflow);
+  }
 }
 
 // An age includes the suspends that this node's clock has skipped.
 Instant GapRules::TimeOf(Instant now, Duration age) const {
   return std::max(now - age, std::min(now - age + suspended_for_, suspended_at_));
-}
-
-void GapRules::ReportPause(Instant now) {
-  if (subscriptions_.empty()) return;
-  ReportGap(GapReason::kOverflow);
-  if (is_late_step_gap_) second_gap_at_ = now + kSecondGapAfter;
-}
-
-void GapRules::Step(Instant now) {
-  if (now >= step_at_) {
-    const Duration late = now - std::exchange(step_at_, Instant::Never());
-    if (is_late_step_gap_ && late >= kPauseWithGap) ReportPause(now);
-  }
-  if (now < second_gap_at_) return;
-  second_gap_at_ = Instant::Never();
-  ReportGap(GapReason::kOverflow);
-}
-
-Instant GapRules::ScheduleStep(Instant now, Instant next) {
-  if (subscriptions_.empty() || !is_late_step_gap_) return next;
-  step_at_ = std::clamp(std::min(next, step_at_), now, now + kPauseCheckEvery);
-  return step_at_;
 }
 
 }  // namespace sotto::bus

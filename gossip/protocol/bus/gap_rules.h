@@ -48,19 +48,11 @@ class GapRules {
   // The host was suspended, which `now` does not show. A short suspend causes no gap.
   void OnSuspended(Instant now, Duration lasted);
 
-  // COMPAT(0.9.0): such a member does not report the publishers that it met. While one is alive,
-  // a late step counts as an outage.
-  void SetLateStepIsGap(bool is_gap) { is_late_step_gap_ = is_gap; }
-  void Step(Instant now);
-  // Returns the time of the next step, which is `next` or earlier. A much later step shows a pause.
-  Instant ScheduleStep(Instant now, Instant next);
-
   std::vector<DeliverTopic> TakeGaps() { return std::exchange(gaps_, {}); }
 
  private:
   // For every subscription.
   void ReportGap(GapReason reason, const std::string& from = {});
-  void ReportPause(Instant now);
   // The latest time on this node's clock at which something of this age happened.
   Instant TimeOf(Instant now, Duration age) const;
 
@@ -72,11 +64,8 @@ class GapRules {
   // The last suspend that caused no gap, and the total length of those.
   Instant suspended_at_;
   Duration suspended_for_;
-  bool is_late_step_gap_ = false;
-  bool is_isolated_ = false;                  // its end has not caused a gap yet
-  bool is_minority_ = false;                  // likewise
-  Instant step_at_ = Instant::Never();        // the result of ScheduleStep()
-  Instant second_gap_at_ = Instant::Never();  // of the last pause
+  bool is_isolated_ = false;  // its end has not caused a gap yet
+  bool is_minority_ = false;  // likewise
   std::vector<DeliverTopic> gaps_;
 };
 

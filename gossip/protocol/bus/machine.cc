@@ -134,8 +134,6 @@ void Machine::SetMembers(const std::vector<Member>& members) {
     has_reconnected |= member.is_living && (was_alone || peer.status == Peer::kGone);
     SetStatus(peer, member.is_living ? Peer::kLiving : Peer::kGone);
   }
-  gap_rules_.SetLateStepIsGap(std::ranges::any_of(
-      members, [](const Member& member) { return member.is_living && !member.reports_ends; }));
   // Behind a partition, a member that this node never saw may have published and left.
   if (has_reconnected && !subscriptions_.empty()) {
     actions_.emplace_back(
@@ -372,7 +370,6 @@ void Machine::Receive(Peer& peer, Ack ack) {
   const bool has_settled = out.log.Acknowledge(now_, ack.next);
   if (has_settled || interest > out.interest_acknowledged) out.failures = 0;
   out.interest_acknowledged = std::max(out.interest_acknowledged, interest);
-  out.takes_changes = ack.takes_changes;
   out.stream.has_room = ack.has_room;
   if (!out.is_busy) out.failures = 0;  // it answers a heartbeat
   if (has_settled || out.log.empty()) out.excused_until = now_;
@@ -726,7 +723,6 @@ Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
 
 Instant Machine::Step() {
   writable_.clear();
-  gap_rules_.Step(now_);
   for (const auto& [session, peer] : active_) peer->round_trip = round_trip_to_(peer->name);
   Instant next = std::min({StepReady(), StepStart()});
   NotifyUnreachable notice;
@@ -760,7 +756,6 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
       frames->emplace_back(Ack{.next = in.next_batch,
                                .interest = in.interest.version,
                                .subscribes = !subscriptions_.empty(),
-                               .takes_changes = true,
                                .has_room = HasRoomForIdleStreams()});
       in.unacknowledged_bytes = 0;
     }
@@ -775,7 +770,7 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
   if (HasUnwrittenInterest(*peer)) {
     out.stream.has_asked = MustAsk(*peer);
     const uint64_t known = std::max(out.interest_acknowledged, out.stream.interest_written);
-    frames->emplace_back(subscriptions_.AsInterest(out.takes_changes ? known : 0));
+    frames->emplace_back(subscriptions_.AsInterest(known));
     out.stream.interest_written = subscriptions_.version();
     out.was_interest_written = true;
   }

@@ -47,7 +47,6 @@ struct Member {
   bool has_restarted = false;  // an earlier process had this name
   bool has_left = false;
   TopicRule may_use_topic{};
-  bool reports_ends = true;  // it has kCapabilityEndedProcesses
 };
 
 // Identifies a received Message.

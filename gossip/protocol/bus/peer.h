@@ -59,7 +59,6 @@ struct Outbound {
   Instant heartbeat_at;    // when the last one was written
   // When this node last queued a topic message for the peer.
   std::optional<Instant> published_at;
-  bool takes_changes = false;  // from the latest Ack
   bool was_interest_written = false;
   bool has_end_mark = false;  // this node has queued one for the peer
 };

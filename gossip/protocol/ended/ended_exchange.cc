@@ -59,8 +59,6 @@ std::optional<EndedProcesses> EndedExchange::TakeMessageFor(MemberEntry& member,
   EndedProgress& progress = member.ended;
   const bool has_entries = progress.confirmed < list_.last_number();
   if (!has_entries && progress.to_confirm == 0) return std::nullopt;
-  // COMPAT(0.9.0): such a member would ignore the entries, and never confirm them.
-  if (!AnnouncesCapability(member.alive, kCapabilityEndedProcesses)) return std::nullopt;
   if (!member.Runs(progress.boot_id) || bytes < WireSizeMax(EndedProcesses())) return std::nullopt;
   EndedProcesses message;
   if (has_entries) message = list_.After(host_.now(), progress.confirmed, bytes);

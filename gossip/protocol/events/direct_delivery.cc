@@ -61,11 +61,7 @@ void DirectDelivery::Send(const StatementRef& event) {
 bool DirectDelivery::SuitsCluster() const {
   const Membership& members = host_.members();
   if (members.living().empty() || members.LivingCount() > kDirectMembersMax) return false;
-  // COMPAT(0.9.0): such a member sends no receipt and ignores offers.
-  const auto is_capable = [](const MemberEntry* member) {
-    return member->Announces(kCapabilityDirectEvents);
-  };
-  return is_capable(&members.own()) && std::ranges::all_of(members.living(), is_capable);
+  return members.own().Announces(kCapabilityDirectEvents);
 }
 
 // An event that finds no room in the offers would have no repair if its sender crashed.
@@ -176,8 +172,6 @@ Instant DirectDelivery::OfferEnd(const Recent& recent) const {
 }
 
 std::optional<EventOffer> DirectDelivery::OfferFor(const MemberEntry& member, size_t bytes) const {
-  // COMPAT(0.9.0): such a member would ignore the offer.
-  if (!member.Announces(kCapabilityDirectEvents)) return std::nullopt;
   const size_t room = (bytes - std::min(bytes, WireSizeMax(EventOffer()))) / sizeof(uint64_t);
   EventOffer offer;
   for (auto recent = recent_.rbegin(); recent != recent_.rend(); ++recent) {

@@ -149,7 +149,7 @@ void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
 // Pauses the attempt until enough clocks are known, or for a limited time. Any member answers a
 // status poll with its clock. Returns false if there is no need, or nobody to ask.
 bool Holder::AskForClocks(Session& session) {
-  const std::vector<std::string> members = clock_.MembersToAsk(voter_.list());
+  const std::vector<std::string> members = clock_.MembersToAsk();
   if (members.empty()) return false;
   session.is_backing_off = true;
   session.round.Begin(ctx_, {.kind = Kind::kStatus, .rank = voter_.list().rank}, members,
@@ -379,7 +379,7 @@ void Holder::OnTime() {
   late_renewals_.DropExpired(ctx_.now);
   for (auto& [operation, session] : sessions_) {
     if (session.is_done || LoseIfLate(session)) continue;
-    if (IsAskingForClocks(session) && clock_.MembersToAsk(voter_.list()).empty()) {
+    if (IsAskingForClocks(session) && clock_.MembersToAsk().empty()) {
       session.round.set_end(ctx_.now);
     }
     if (ctx_.now < session.round.end()) {

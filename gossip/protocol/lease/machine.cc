@@ -54,7 +54,7 @@ bool MayLimitedHostSend(const GroupRule& rule, const Message& message) {
 Machine::Machine(std::string self, std::function<std::vector<Peer>()> peers, StoredState state,
                  uint64_t seed, Instant now)
     : ctx_{std::move(self), std::move(peers), Rng(seed), now},
-      voter_(ctx_, clock_, std::move(state)),
+      voter_(ctx_, std::move(state)),
       holder_(ctx_, clock_, voter_),
       changer_(ctx_, voter_, [this](const VoterList& list) { Adopt(list); }),
       monitor_(ctx_, voter_),

@@ -37,16 +37,16 @@ uint64_t TokenClock::LowestToken(const VoterList& list) const {
     tokens.push_back(ClockToken(UnixMsNow(reading)));
   }
   std::erase(tokens, uint64_t{0});
-  if (tokens.empty() || !IsMajorityIn(list.Names(), heard) || HasVoterWithoutClock(list)) return 0;
+  if (tokens.empty() || !IsMajorityIn(list.Names(), heard)) return 0;
   std::ranges::sort(tokens);
   return tokens[(tokens.size() - 1) / 2];  // of two clocks, the one that is behind
 }
 
-std::vector<std::string> TokenClock::MembersToAsk(const VoterList& list) const {
+std::vector<std::string> TokenClock::MembersToAsk() const {
   std::vector<std::string> names;
-  if (!IsInDoubt() || HasVoterWithoutClock(list)) return names;
+  if (!IsInDoubt()) return names;
   for (const Peer& peer : ctx_.peers()) {
-    if (!peer.is_live || peer.is_limited || peer.is_live_without_clock) continue;
+    if (!peer.is_live || peer.is_limited) continue;
     const auto known = readings_.find(peer.name);
     if (known == readings_.end() || !IsRecent(known->second)) names.push_back(peer.name);
     if (names.size() == kAskedMembersMax) break;
@@ -80,13 +80,6 @@ int64_t TokenClock::UnixMsNow(const Reading& reading) const {
 
 bool TokenClock::IsRecent(const Reading& reading) const {
   return ctx_.now - reading.at < kReadingLasts;
-}
-
-// COMPAT(0.9.0): such a voter ignores a limited host's request whose token jumps to the clock.
-bool TokenClock::HasVoterWithoutClock(const VoterList& list) const {
-  return std::ranges::any_of(ctx_.peers(), [&list](const Peer& peer) {
-    return peer.is_live_without_clock && list.Find(peer.name) != nullptr;
-  });
 }
 
 }  // namespace sotto::lease

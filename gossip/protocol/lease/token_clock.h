@@ -37,7 +37,7 @@ class TokenClock {
   uint64_t LowestToken(const VoterList& list) const;
   // Live members whose clocks are unknown, while one wrong clock could decide LowestToken. That is
   // so if this host knows only its own clock, or two clocks that disagree.
-  std::vector<std::string> MembersToAsk(const VoterList& list) const;
+  std::vector<std::string> MembersToAsk() const;
   // A host that has just started knows no members to ask. It waits briefly for its join.
   void set_has_reached_cluster(bool has_reached);
   bool AwaitsJoin() const;
@@ -51,7 +51,6 @@ class TokenClock {
   bool IsRecent(const Reading& reading) const;
   int64_t UnixMsNow(const Reading& reading) const;
   bool IsInDoubt() const;
-  bool HasVoterWithoutClock(const VoterList& list) const;
 
   const Context& ctx_;
   std::map<std::string, Reading> readings_;  // of the other members

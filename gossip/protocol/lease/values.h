@@ -230,10 +230,9 @@ struct Grant {
 struct Peer {
   std::string name;
   bool has_left = false;
-  bool is_forgotten = false;           // by `sotto forget` or an eviction
-  bool is_limited = false;             // its copy of the voter list does not count
-  bool is_live_without_clock = false;  // COMPAT(0.9.0): it lacks kCapabilityClockTokens
-  bool is_live = false;                // alive or suspect
+  bool is_forgotten = false;  // by `sotto forget` or an eviction
+  bool is_limited = false;    // its copy of the voter list does not count
+  bool is_live = false;       // alive or suspect
 };
 
 struct VoterStatus {

@@ -34,9 +34,8 @@ bool IsPromise(Kind kind) {
 }  // namespace
 
 // Renewals are not stored, so each stored grant may have been renewed just before the restart.
-Voter::Voter(Context& ctx, const TokenClock& clock, StoredState state)
+Voter::Voter(Context& ctx, StoredState state)
     : ctx_(ctx),
-      clock_(clock),
       state_(std::move(state)),
       wait_ends_(ctx.now + (state_.has_waited ? Duration() : state_.list.wait)),
       changing_since_(ctx.now) {
@@ -201,10 +200,6 @@ ReplyCode Voter::OnQuery(const std::string& from, const Message& request, Messag
   if (WaitLeftFor(request.name) > Duration()) return ReplyCode::kWaiting;
   if (ExceedsApplicationLimit(request)) return ReplyCode::kFull;
   if (!has_room || IsRoomReserved(request)) return ReplyCode::kFull;
-  // COMPAT(0.9.0): that holder only adds 1 to the highest reply, and asks for no further clocks.
-  if (request.unix_ms == 0 && clock_.MembersToAsk(list()).empty()) {
-    reply->token = std::max(reply->token + 1, clock_.LowestToken(list())) - 1;
-  }
   if (reply->priority > 0) {  // the sender derives that waiter's head start from this
     reply->time = std::min(ctx_.round_trip(running_[request.name].preferred.member), kRoundTripMax);
   }

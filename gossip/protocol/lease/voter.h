@@ -15,7 +15,6 @@
 #include "gossip/protocol/lease/disk_health.h"
 #include "gossip/protocol/lease/restoration_backoff.h"
 #include "gossip/protocol/lease/round.h"
-#include "gossip/protocol/lease/token_clock.h"
 #include "gossip/protocol/lease/values.h"
 #include "sotto/time.h"
 
@@ -23,7 +22,7 @@ namespace sotto::lease {
 
 class Voter {
  public:
-  Voter(Context& ctx, const TokenClock& clock, StoredState state);
+  Voter(Context& ctx, StoredState state);
 
   const StoredState& state() const { return state_; }
   const VoterList& list() const { return state_.list; }
@@ -122,7 +121,6 @@ class Voter {
   void ArmSweep();
 
   Context& ctx_;
-  const TokenClock& clock_;
   StoredState state_;
   uint64_t limited_token_ = 0;              // a limited host may exceed it by one step
   std::map<std::string, Running> running_;  // has the keys of state_.grants

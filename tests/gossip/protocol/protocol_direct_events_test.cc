@@ -23,9 +23,8 @@ class DirectEventsTest : public ::testing::Test {
     d_.Forget();
   }
 
-  void Join(const std::string& name, uint64_t capabilities = kCapabilityDirectEvents) {
+  void Join(const std::string& name) {
     StatementDraft draft{StatementKind::kAlive, name, Inc(1)};
-    draft.capabilities = capabilities;
     d_.core.HandleStatement(d_.now, testing::FakeSign(draft, d_.Peer(name)));
     d_.Receive(name, {});
     d_.Answer(name);
@@ -104,16 +103,6 @@ TEST_F(DirectEventsTest, ALeavingSenderGossipsAtOnce) {
   d_.Settle();
   EXPECT_GT(TimesGossiped(event), 0u);
   EXPECT_EQ(d_.SentMessages<DirectEvent>("c"), 1u);
-}
-
-TEST_F(DirectEventsTest, AnOlderMemberMeansGossipAndGetsNoOffer) {
-  Join("old", /*capabilities=*/0);
-  EXPECT_GT(TimesGossiped(Send()), 0u);
-  EXPECT_EQ(d_.SentMessages<DirectEvent>(), 0u);
-  const StatementRef event = EventFromA(9);
-  ReceiveCopy(event, 5);
-  EXPECT_GT(TimesGossiped(event), 0u);
-  EXPECT_TRUE(OfferedTo("old").empty());
 }
 
 TEST_F(DirectEventsTest, TheAgentsEventsAreGossiped) {

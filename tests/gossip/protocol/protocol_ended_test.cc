@@ -87,13 +87,6 @@ TEST_F(EndedProcessesTest, AnEntryIsConfirmedOnceAndPassedOn) {
   EXPECT_EQ(std::vector{Job(1, 60)}, Drain("b"));
 }
 
-// COMPAT(0.9.0): such a member would never confirm.
-TEST_F(EndedProcessesTest, AMemberWithoutTheCapabilityGetsNothing) {
-  Join(d_.Peer("old"), Inc(1), kCapabilityBus);
-  ASSERT_TRUE(IsNews(Job(1, 0)));
-  EXPECT_EQ(std::nullopt, Ask("old"));
-}
-
 TEST_F(EndedProcessesTest, ACopyIsNewsOnlyAfterAVerdict) {
   EXPECT_TRUE(IsNews(Job(1, 60, true)));
   EXPECT_FALSE(IsNews(Job(1, 60, true)));

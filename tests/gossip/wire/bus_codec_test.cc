@@ -63,12 +63,11 @@ TEST(BusCodecTest, TheLargestInterestFitsAndALargerOneIsRejected) {
 
 TEST(BusCodecTest, AChangeOfInterestAndTheOffersOfAnAckArrive) {
   std::vector<Frame> frames;
-  const Ack ack{.takes_changes = true, .has_room = true};
+  const Ack ack{.has_room = true};
   ASSERT_TRUE(
       DecodeFrames(BytesOf(Interest{9, {"a"}, 6, {"b", "c*"}}) + BytesOf(ack), &frames).ok());
   EXPECT_EQ(6u, std::get<Interest>(frames.at(0)).since);
   EXPECT_EQ((std::set<std::string>{"b", "c*"}), std::get<Interest>(frames.at(0)).removed);
-  EXPECT_TRUE(std::get<Ack>(frames.at(1)).takes_changes);
   EXPECT_TRUE(std::get<Ack>(frames.at(1)).has_room);
   EXPECT_EQ("the peer sent a subscription to an invalid topic",
             Rejection(BytesOf(Interest{9, {}, 6, {"*"}})));
@@ -105,8 +104,11 @@ TEST(BusCodecTest, AnAckSaysWhetherItsSenderSubscribes) {
     ASSERT_TRUE(DecodeFrames(BytesOf(Frame(Ack{1, 0, subscribes})), &frames).ok());
     EXPECT_EQ(subscribes, std::get<Ack>(frames.at(0)).subscribes);
   }
-  // COMPAT(0.9.0): it needs field 36 from a node without subscriptions.
-  EXPECT_TRUE(BytesOf(Frame(Ack{1, 0, false})).ends_with("\xa0\x02\x01"));
+}
+
+// COMPAT(0.10.0): it needs field 39.
+TEST(BusCodecTest, AnAckSaysThatItsSenderTakesChanges) {
+  EXPECT_TRUE(BytesOf(Frame(Ack{1})).ends_with("\xb8\x02\x01"));
 }
 
 TEST(BusCodecTest, AMixedBatchNeedsOneValidTopicForEachMessage) {

@@ -90,7 +90,6 @@ class PipelineWatch {
     if (opened.ok()) {
       opened_ = *std::move(opened);
     } else if (ErrorCode(opened.status()) != codes::kDaemonUnreachable) {
-      // COMPAT(0.9.0): such a sottod refuses with API_UNKNOWN_CALL, until it is upgraded.
       due_ = std::chrono::steady_clock::now() + kCheckInterval;
     }
   }

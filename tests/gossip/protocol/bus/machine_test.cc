@@ -428,7 +428,7 @@ class BusInterestTest : public BusMachineTest {
 };
 
 TEST_F(BusInterestTest, OnlyUnacknowledgedChangesAreRepeatedUntilTheMemberLosesItsState) {
-  machine_.OnFrame(stream_, Ack{.next = 1, .interest = 4, .takes_changes = true});
+  machine_.OnFrame(stream_, Ack{.next = 1, .interest = 4});
   machine_.Subscribe("e");
   EXPECT_EQ(Patterns{"e"}, PullInterest().topics);
   machine_.Unsubscribe("a");
@@ -445,18 +445,11 @@ TEST_F(BusInterestTest, OnlyUnacknowledgedChangesAreRepeatedUntilTheMemberLosesI
 }
 
 TEST_F(BusInterestTest, AMemberThatIsFarBehindGetsTheWholeList) {
-  machine_.OnFrame(stream_, Ack{.next = 1, .interest = 4, .takes_changes = true});
+  machine_.OnFrame(stream_, Ack{.next = 1, .interest = 4});
   for (const char* topic : {"a", "b", "c"}) machine_.Unsubscribe(topic);
   const Interest whole = PullInterest();
   EXPECT_EQ(0u, whole.since);
   EXPECT_EQ(Patterns{"d"}, whole.topics);
-}
-
-// COMPAT(0.9.0): it would take a change for the whole list.
-TEST_F(BusInterestTest, AMemberThatTakesNoChangesGetsWholeLists) {
-  machine_.OnFrame(stream_, Ack{.next = 1, .interest = 4});
-  machine_.Subscribe("e");
-  EXPECT_EQ(5u, PullInterest().topics.size());
 }
 
 TEST_F(BusMachineTest, AChangeOfInterestAppliesToAnyLaterVersionWithinTheLimit) {
@@ -613,13 +606,6 @@ class GapRulesTest : public BusMachineTest {
     return TakeGaps();
   }
 
-  Lines PauseFor(Duration lasted) {
-    machine_
-        .At(now_ = machine_.gap_rules().ScheduleStep(now_, now_ + Duration::Millis(500)) + lasted)
-        .Step();
-    return TakeGaps();
-  }
-
   Instant now_;
 };
 
@@ -659,22 +645,6 @@ TEST_F(GapRulesTest, AProcessThatBrieflyOutlivedItsVerdictIsAnotherGap) {
   AtSecond(10).SetMembers({{"n1", {{1}}, /*is_living=*/false}});
   AtSecond(13);
   EXPECT_EQ(Lines{"/n1"}, HearOfEnd(1, 1, true));
-}
-
-// COMPAT(0.9.0): such a member does not report the publishers that it met.
-TEST_F(GapRulesTest, ALateTimerIsAGapOnlyBesideALivingMemberThatReportsNoEnds) {
-  machine_.Subscribe("t");
-  Member old = Living(1);
-  old.reports_ends = false;
-  machine_.SetMembers({old, Living(2)});
-  EXPECT_EQ(Lines{}, PauseFor(Duration::Millis(900)));
-  EXPECT_EQ(Lines{"/"}, PauseFor(Duration::Seconds(1)));
-  AtSecond(8).Step();
-  EXPECT_EQ(Lines{"/"}, TakeGaps());
-  old.is_living = false;
-  machine_.SetMembers({old, Living(2)});
-  EXPECT_EQ(Lines{}, PauseFor(Duration::Seconds(4)));
-  EXPECT_EQ(Instant::Never(), machine_.gap_rules().ScheduleStep(now_, Instant::Never()));
 }
 
 TEST_F(GapRulesTest, ASuspendOfASecondIsAGap) {

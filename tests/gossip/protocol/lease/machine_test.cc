@@ -842,43 +842,6 @@ TEST_F(LeaseMachineTest, NoClockTakesATokenBeyond31Bits) {
   EXPECT_EQ(Acquire(3).grant.token, 1U);
 }
 
-// COMPAT(0.9.0): the next three tests.
-TEST_F(LeaseMachineTest, ASoleVoterGivesNoUnconfirmedTimeToAHolderOfThePreviousRelease) {
-  SetAllClocks(1'000);
-  world_.host(4).is_previous_release = true;
-  ASSERT_EQ(Name(0, {"a"}).outcome, Outcome::kOk);
-  world_.RunFor(kSecond / 2);
-  ASSERT_EQ(Acquire(4).grant.token, 1'000U);
-  world_.Crash(0);
-  world_.SetTimeOfDay(0, 2'000'000'000);
-  world_.Start(0);
-  EXPECT_EQ(Acquire(4, "other").grant.token, 1U);
-}
-
-TEST_F(LeaseMachineTest, OnlyALiveVoterOfThePreviousReleaseKeepsTokensCounting) {
-  SetAllClocks(1'000);
-  world_.host(2).is_previous_release = world_.host(4).is_previous_release = true;
-  NameThree();
-  EXPECT_EQ(Acquire(3, "new").grant.token, 1U);
-  EXPECT_EQ(Acquire(4, "old").grant.token, 1U);
-  world_.Crash(2);
-  EXPECT_EQ(Acquire(3).grant.token, 1'000U);
-}
-
-TEST_F(LeaseMachineTest, AHolderOfThePreviousReleaseGetsTheVotersTime) {
-  SetAllClocks(1'000);
-  world_.SetTimeOfDay(0, 9'000'000);
-  world_.host(4).is_previous_release = true;
-  NameThree();
-  world_.RunFor(kSecond / 2);
-  EXPECT_EQ(Acquire(4).grant.token, 1'000U);
-  // Voter a has only its own clock after this restart.
-  world_.network().cuts = {{1, 0}, {2, 0}, {3, 0}, {5, 0}, {4, 2}};
-  world_.Crash(0);
-  world_.Start(0);
-  EXPECT_EQ(Acquire(4, "other").grant.token, 1'000U);
-}
-
 TEST_F(LeaseMachineTest, AFullTableRefusesAndLaterKeepsTokensRising) {
   NameThree();
   for (size_t i = 0; i < kNamesMax; ++i) {
