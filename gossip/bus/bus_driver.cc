@@ -134,7 +134,8 @@ void BusDriver::OnEvent(const Event& event) {
 
 void BusDriver::OnEndedProcesses(const DeliverEndedProcesses& ended) {
   const std::lock_guard lock(*lock_);
-  if (is_stopped_) return;
+  // An unused bus has no subscription, and a later one is younger than these ends.
+  if (is_stopped_ || !boot_id_) return;
   bus::GapRules& rules = Machine().gap_rules();
   for (const EndedProcess& process : ended.processes) rules.OnEnded(now_, process);
   if (ended.missed_age) rules.OnEndsMissed(now_, *ended.missed_age);

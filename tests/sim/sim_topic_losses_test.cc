@@ -468,6 +468,21 @@ TEST(TopicLossesTest, CleanRestartsCauseOnlyTheirOwnGapHoweverManyCameBefore) {
   }
 }
 
+TEST(TopicLossesTest, AFirstSubscriptionAfterADeathGetsItsGaps) {
+  testing::SimCluster cluster(4, 1);
+  LossLedger ledger(cluster);
+  cluster.StartAll();
+  cluster.RunFor(15s);
+  cluster.Crash(3);
+  cluster.RunFor(30s);
+  ledger.Subscribe(0, "t");
+  ledger.Publish(2, "t");
+  cluster.Crash(2);
+  cluster.RunFor(30s);
+  EXPECT_TRUE(ledger.HasGapOf(3));
+  EXPECT_EQ(ledger.FindSilentLoss(), "");
+}
+
 TEST(TopicLossesTest, AnIdleClusterSendsNothingAboutEndedProcesses) {
   sim::World world({.nodes = 5});
   world.StartAll();
