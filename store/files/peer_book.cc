@@ -1,6 +1,7 @@
 #include "store/files/peer_book.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "absl/strings/numbers.h"
@@ -64,16 +65,25 @@ void PeerBook::Remove(std::string_view name) {
   if (found != peers_.end()) peers_.erase(found);
 }
 
+bool PeerBook::IsStored(const Content& content) const {
+  const auto is_alike = [](const KnownPeer& one, const KnownPeer& stored) {
+    return one.name == stored.name && one.addresses == stored.addresses &&
+           std::abs(one.seen_unix_s - stored.seen_unix_s) < kSeenPrecisionS;
+  };
+  return on_disk_ && content.left == on_disk_->left &&
+         std::ranges::equal(content.peers, on_disk_->peers, is_alike);
+}
+
 absl::Status PeerBook::Save() {
   if (!may_write_) return recovered_;
-  std::string text = Format();
-  if (text == on_disk_) return absl::OkStatus();
-  const absl::Status written = directory_.WriteBytes(StateFile::kPeers, text);
+  Content content{left_, Peers()};
+  if (IsStored(content)) return absl::OkStatus();
+  const absl::Status written = directory_.WriteBytes(StateFile::kPeers, Format());
   if (!written.ok()) {
     return CodedError(written.code(), codes::kPeersUnwritable,
                       absl::StrCat("cannot save the peers file: ", written.message()));
   }
-  on_disk_ = std::move(text);
+  on_disk_ = std::move(content);
   return absl::OkStatus();
 }
 
@@ -128,7 +138,7 @@ absl::Status PeerBook::Parse(const std::string& text) {
   }
   // What was read makes the same text again, or something was lost.
   if (Format() == text) {
-    on_disk_ = text;
+    on_disk_ = Content{left_, Peers()};
     return absl::OkStatus();
   }
   return MoveAside(CodedError(absl::StatusCode::kDataLoss, codes::kPeersDamaged,

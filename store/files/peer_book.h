@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,6 +35,7 @@ class PeerBook {
  public:
   static constexpr size_t kPeersMax = 1024;
   static constexpr size_t kFileBytesMax = size_t{512} << 10;
+  static constexpr int64_t kSeenPrecisionS = 3'600;
 
   // Reads the file; a missing one is an empty book.
   PeerBook(const std::string& folder, std::string_view cluster, std::string_view name);
@@ -57,11 +59,18 @@ class PeerBook {
   bool Contains(std::string_view name) const { return peers_.contains(name); }
   void set_left(bool left) { left_ = left; }
 
-  // Makes the book durable; does nothing if the file says the same already. PEERS_UNWRITABLE;
-  // PEERS_UNREADABLE as above.
+  // Makes the book durable. PEERS_UNWRITABLE; PEERS_UNREADABLE as above.
+  // A reader needs the order of the peers and a rough age. So it writes nothing if only times have
+  // changed, by less than kSeenPrecisionS, and the order is the same.
   absl::Status Save();
 
  private:
+  struct Content {
+    bool left = false;
+    std::vector<KnownPeer> peers;  // in the order of Peers()
+  };
+
+  bool IsStored(const Content& content) const;
   std::string Format() const;
   absl::Status Parse(const std::string& text);
   bool ParseLine(const std::string& line);
@@ -73,7 +82,7 @@ class PeerBook {
   bool may_write_ = true;
   bool left_ = false;
   std::map<std::string, KnownPeer, std::less<>> peers_;
-  std::string on_disk_;  // what the file holds; empty: nothing that we wrote
+  std::optional<Content> on_disk_;  // unset: the file is missing or unusable
 };
 
 }  // namespace sotto

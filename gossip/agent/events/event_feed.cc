@@ -12,8 +12,19 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/events/event_damper.h"
 #include "gossip/base/clock.h"
+#include "gossip/protocol/events/send_budget.h"
 
 namespace sotto {
+namespace {
+
+// Such an item changes no member, so it must not wake the parts that follow the view.
+bool IsFromApplication(const WatchItem& item) {
+  const auto* event = std::get_if<UserEvent>(&item.body);
+  if (event != nullptr) return event->name != kAdmittedEvent && event->name != kEvictedEvent;
+  return std::holds_alternative<ReceivedQuery>(item.body);
+}
+
+}  // namespace
 
 // An EventDamper with a timer. It calls `tell` from Offer or on the io_context, one call at a time.
 class EventGate {
@@ -106,7 +117,7 @@ void EventFeed::Subscribe() {
 }
 
 void EventFeed::OnItem(const WatchItem& item) {
-  consumers_.on_view(item.view);
+  if (!IsFromApplication(item)) consumers_.on_view(item.view);
   if (const auto* snapshot = std::get_if<WatchSnapshot>(&item.body)) {
     if (snapshot->missed == 0) return;  // the first one: nothing has happened yet
     gate_->Recover(*snapshot->view);

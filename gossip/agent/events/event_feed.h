@@ -25,7 +25,8 @@ bool IsUrgent(const Event& event);
 class EventFeed {
  public:
   struct Consumers {
-    std::function<void(std::shared_ptr<const NodeView>)> on_view;  // called for every change
+    // Called for every item, except an application's user events and queries.
+    std::function<void(std::shared_ptr<const NodeView>)> on_view;
     std::function<void(const Event&, const NodeView&)> on_event;
     std::function<void(const UserEvent&)> on_user_event;  // may be null
     std::function<void(const ReceivedQuery&)> on_query;   // null: queries get an empty answer

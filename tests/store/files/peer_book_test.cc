@@ -75,6 +75,22 @@ TEST(PeerBook, WritesOnlyWhatHasChanged) {
   EXPECT_EQ(access(dir.File("peers").c_str(), F_OK), 0);
 }
 
+TEST(PeerBook, WritesNewTimesOnlyForAnotherOrderOrAfterAnHour) {
+  const TempDir dir;
+  PeerBook book(dir.path(), "c", "n1");
+  const auto writes = [&](int64_t n2_seen_s, int64_t n3_seen_s) {
+    book.Set(Peer("n2", "10.0.0.2:7950", n2_seen_s));
+    book.Set(Peer("n3", "10.0.0.3:7950", n3_seen_s));
+    SOTTO_EXPECT_OK(book.Save());
+    return unlink(dir.File("peers").c_str()) == 0;
+  };
+  EXPECT_TRUE(writes(100, 100));
+  EXPECT_FALSE(writes(101, 101));
+  EXPECT_TRUE(writes(101, 102));
+  EXPECT_FALSE(writes(101, 3'701));
+  EXPECT_TRUE(writes(101, 3'702));
+}
+
 TEST(PeerBook, HoldsNoMoreThanItsBoundAndDropsTheOldest) {
   const TempDir dir;
   PeerBook book(dir.path(), "c", "n1");
