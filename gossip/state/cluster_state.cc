@@ -113,7 +113,7 @@ bool IsEntryAllowed(const GroupRule& rule, std::string_view key, const std::stri
     return rule.Allows(Permission::kLock, key.substr(kVipKeyPrefix.size()));
   }
   if (key.starts_with(kLastRunKeyPrefix)) {
-    return rule.Allows(Permission::kLock, key.substr(kLastRunKeyPrefix.size()));
+    return rule.Allows(Permission::kLock, LockOfLastRunKey(key));
   }
   return !key.starts_with(kReservedStatePrefix);
 }

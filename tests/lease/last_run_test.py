@@ -32,10 +32,10 @@ class LastRunTest(unittest.TestCase):
         self.cluster.wait_for_members()
         self.cluster.run("a", "lock", "voters", "set", "a")
 
-    def start(self, node, command="true", lock="job", environment=None):
+    def start(self, node, command="true", lock="job", every="1h", environment=None):
         return self.cluster.execute(
-            self.cluster.cli(node, "lock", lock, "--every", "1h", "--hold-at-least", "100ms",
-                             "--if-held", str(SKIPPED), "--", command), environment)
+            self.cluster.cli(node, "lock", lock, "--every", every, "--hold-at-least", "100ms",
+                             "--if-held", str(SKIPPED), "--", *command.split()), environment)
 
     def expect(self, code, *arguments, **options):
         done = self.start(*arguments, **options)
@@ -65,6 +65,34 @@ class LastRunTest(unittest.TestCase):
         self.expect(0, "a", lock="jo")
         self.assertEqual(self.cluster.run("a", "lock", "job", "--", "echo", "by hand"), "by hand\n")
 
+    def test_jobs_with_another_period_or_program_share_a_lock(self):
+        jobs = ("true", "1h"), ("true", "1d"), ("sleep 0", "1h")
+        for command, every in jobs:
+            self.expect(0, "b", command, every=every)
+        for node in "ab":
+            for command, every in *jobs, ("/bin/true", "1h"):
+                self.expect(SKIPPED, node, command, every=every)
+
+    def test_other_arguments_are_the_same_job_but_only_the_hold_skips_it_silently(self):
+        self.expect(0, "b", "true hunter2")
+        self.assertNotIn("hunter2", str(self.records("b", "b")))
+        done = self.start("a", "true other")
+        self.assertEqual((done.returncode, done.stdout), (SKIPPED, ""))
+        self.assertRegex(done.stderr, "^warning: skipped, because b ran true with other arguments "
+                                      r".* Different jobs need different locks\.\n$")
+        call_api(self.cluster.socket_path("b"), "leases/acquire", {"name": "job", "ttl_s": 60})
+        self.expect(SKIPPED, "a", "true other")
+
+    def test_a_job_keeps_one_record_while_its_arguments_change(self):
+        for hours in range(3):
+            self.expect(0, "a", f"true {hours}", environment=self.clock(hours * 3_600))
+            self.assertEqual(len(self.records("a", "a")), 2)
+
+    def test_a_time_without_a_job_skips_every_job(self):
+        self.expect(0, "a")
+        call_api(self.cluster.socket_path("a"), "state", {"set": {PREFIX + "job": utc(-1)}})
+        self.expect(SKIPPED, "a", "sleep 0", every="1d")
+
     def test_a_skipped_start_needs_no_lock(self):
         self.expect(0, "b")
         self.cluster.kill("a")
@@ -72,9 +100,9 @@ class LastRunTest(unittest.TestCase):
 
     def test_a_record_counts_for_half_a_period_in_both_directions(self):
         self.run_on_b()
-        for offset_s, code in ((-50, SKIPPED), (1_500, SKIPPED), (-2_000, 1), (1_801, 1)):
+        for offset_s, code in ((-50, SKIPPED), (1_500, SKIPPED), (-2_000, 0), (1_801, 0)):
             with self.subTest(offset_s):
-                self.expect(code, "a", "false", environment=self.clock(offset_s))
+                self.expect(code, "a", environment=self.clock(offset_s))
 
     def test_a_record_outlasts_a_stop_and_a_restart_but_not_a_removal(self):
         self.run_on_b()
@@ -101,23 +129,30 @@ class LastRunTest(unittest.TestCase):
         wait_for("the job ends", lambda: not started.exists())
         self.cluster.start("b")
         self.assertEqual((job.wait(60), self.cluster.log("job")), (0, ""))
-        self.expect(SKIPPED, "b")
+        self.assertEqual(len(self.records("b", "b")), 2)
 
     def test_a_limited_host_can_record_only_its_own_jobs(self):
         self.cluster.join("w", self.cluster.invite("a", "--group", "workers", "--valid", "1d",
-                                                   "--allow", "lock:batch-*"))
+                                                   "--allow", "lock:batch"))
+        self.expect(0, "b", environment=self.clock(-3_600))
         call_api(self.cluster.socket_path("w"), "state",
-                 {"set": {PREFIX + "job": utc(), PREFIX + "batch-1": utc()}})
-        wait_for("a has the keys", lambda: self.records("a", "w"))
-        self.expect(SKIPPED, "a", lock="batch-1")
+                 {"set": dict.fromkeys(self.records("b", "b"), utc())})
+        self.expect(0, "w", lock="batch")
+        wait_for("a has only the permitted keys", lambda: [PREFIX + "batch"] * 2 == [
+            key[:len(PREFIX + "batch")] for key in self.records("a", "w")])
+        self.expect(SKIPPED, "a", lock="batch")
+        self.expect(0, "a", "sleep 0", lock="batch")
         self.expect(0, "a")
 
     def test_records_are_bounded_and_a_damaged_one_is_ignored(self):
-        recent = {f"{PREFIX}job-{number}": utc(-number) for number in range(120)}
+        times = [utc(-2 * number) for number in range(120)]
+        recent = {f"{PREFIX}job-{number}{job}": time
+                  for number, time in enumerate(times) for job in ("", "/a/b")}
         call_api(self.cluster.socket_path("a"), "state", {"set": {
             **recent, PREFIX + "job": "soon", PREFIX + "old": utc(-5 * 86_400), "mine": "x"}})
         self.expect(0, "a")
-        self.assertEqual(set(self.records("a", "a")), {*list(recent)[:99], PREFIX + "job", "mine"})
+        keys = {key for key in self.records("a", "a") if not key.startswith(PREFIX + "job/")}
+        self.assertEqual(keys, {*list(recent)[:2 * 99], PREFIX + "job", "mine"})
 
     def test_a_job_runs_although_its_record_does_not_fit(self):
         call_api(self.cluster.socket_path("a"), "state",

@@ -74,6 +74,8 @@ class LockCandidate {
   void Release();
   // After a loss. It waits for the deadline.
   void ReleaseAtDeadline();
+  // Nothing if the lock is free, or if its holder cannot be confirmed.
+  std::optional<api::HeldLease> FindConfirmedHolder();
 
   uint64_t token() const { return lease_.token; }
   Instant deadline() const { return deadline_; }
@@ -93,7 +95,6 @@ class LockCandidate {
   absl::Status CheckEligible(const Terms& terms);
   absl::Status CheckService(Duration timeout);
   std::optional<Acquisition> GiveUp(const Terms& terms, const absl::Status& refusal, bool is_final);
-  std::optional<api::HeldLease> FindConfirmedHolder();
 
   Context& context_;
   const CandidateFlags flags_;

@@ -3,14 +3,19 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
+#include <filesystem>
 #include <functional>
-#include <optional>
+#include <map>
+#include <span>
+#include <string_view>
 #include <utility>
-#include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/sotto/output/text.h"
+#include "crypto/sha256.h"
 #include "gossip/agent/lease/boot_clock.h"
 #include "gossip/state/last_run_key.h"
 #include "sotto/coded_error.h"
@@ -23,6 +28,9 @@ constexpr size_t kRunRecordsMax = 100;
 constexpr Duration kRunRecordAgeMax = Duration::Seconds(int64_t{4} * 86'400);  // over half of 7d
 constexpr Duration kRunRecordRetryPause = Duration::Millis(100);
 constexpr Duration kRunRecordWriteTime = Duration::Seconds(5);
+constexpr size_t kJobHashDigits = 12;
+// Arguments can hold a secret, and every member can read the state.
+constexpr size_t kArgumentsHashDigits = 6;
 
 using MemberDocuments = std::vector<api::MemberDocument>;
 
@@ -53,58 +61,94 @@ bool IsDaemonRestarting(const absl::Status& status) {
   return code == codes::kDaemonUnreachable || code == codes::kDaemonGone;
 }
 
-// The keys to delete from this member's records before it sets `new_key`.
-api::Strings SurplusRunKeys(const MemberDocuments& documents, const std::string& new_key,
+// The first hexadecimal digits of the words' SHA-256.
+std::string HashOfWords(std::span<const std::string> words, size_t digits) {
+  std::string text;
+  for (const std::string& word : words) text.append(word).push_back('\0');
+  return absl::BytesToHexString(Sha256Bytes(text)).substr(0, digits);
+}
+
+struct RunKeys {
+  std::string lock;
+  std::string job_prefix;  // of the job's key with any arguments
+  std::string job;
+};
+
+RunKeys RunKeysOf(const ScheduledRun& run) {
+  const std::array job = {absl::StrCat(run.period.millis()),
+                          std::filesystem::path(run.command.front()).filename().string()};
+  RunKeys keys{.lock = std::string(kLastRunKeyPrefix) + run.lock};
+  keys.job_prefix = absl::StrCat(keys.lock, "/", HashOfWords(job, kJobHashDigits), "/");
+  keys.job = keys.job_prefix + HashOfWords(std::span(run.command).subspan(1), kArgumentsHashDigits);
+  return keys;
+}
+
+// COMPAT(0.10.0): it writes only the lock's key, so its run may have been of any job.
+bool IsRunOfUnknownJob(const api::MemberDocument& document, const RunKeys& keys,
+                       const std::string& time) {
+  return std::ranges::none_of(document.values, [&](const auto& entry) {
+    return entry.first.starts_with(keys.lock + "/") && entry.second == time;
+  });
+}
+
+// The keys to delete from this member's records before it sets `new_keys`. The two keys of a run
+// stay or go together, because the lock's key alone would skip every job.
+api::Strings SurplusRunKeys(const MemberDocuments& documents, const RunKeys& new_keys,
                             int64_t now_unix_ms) {
-  std::vector<std::pair<int64_t, std::string>> newest_first;
+  api::Strings surplus;
+  std::map<std::pair<int64_t, std::string_view>, api::Strings, std::greater<>> newest_first;
   for (const api::MemberDocument& document : documents) {
     if (!document.self) continue;
     for (const auto& [key, value] : document.values) {
-      if (key != new_key) newest_first.emplace_back(ParseUtc(value).value_or(0), key);
+      if (key == new_keys.lock || key == new_keys.job) continue;
+      const int64_t began_unix_ms = ParseUtc(value).value_or(0);
+      const bool is_recent = std::abs(now_unix_ms - began_unix_ms) < kRunRecordAgeMax.millis();
+      if (is_recent && !key.starts_with(new_keys.job_prefix)) {
+        newest_first[{began_unix_ms, LockOfLastRunKey(key)}].push_back(key);
+      } else {
+        surplus.push_back(key);
+      }
     }
   }
-  std::ranges::sort(newest_first, std::greater());
-  api::Strings surplus;
-  size_t kept = 1;
-  for (const auto& [began_unix_ms, key] : newest_first) {
-    const bool is_recent = std::abs(now_unix_ms - began_unix_ms) < kRunRecordAgeMax.millis();
-    if (is_recent && kept < kRunRecordsMax) {
-      ++kept;
-    } else {
-      surplus.push_back(key);
-    }
+  size_t runs = 1;
+  for (const auto& [run, keys] : newest_first) {
+    if (++runs > kRunRecordsMax) surplus.insert(surplus.end(), keys.begin(), keys.end());
   }
   return surplus;
 }
 
 }  // namespace
 
-bool HasAlreadyRun(api::ApiClient client, const ScheduledRun& run, Duration timeout) {
-  const std::string wanted = absl::StrCat(std::string(kLastRunKeyPrefix), run.lock);
+std::optional<RecordedRun> FindRecordedRun(api::ApiClient client, const ScheduledRun& run,
+                                           Duration timeout) {
+  const RunKeys keys = RunKeysOf(run);
   const auto records = CallUntil(BootNow() + timeout, client, api::kGetState,
-                                 {.prefix = wanted, .all = true}, IsStateStarting);
-  if (!records.ok()) return false;
+                                 {.prefix = keys.lock, .all = true}, IsStateStarting);
+  if (!records.ok()) return std::nullopt;
+  std::optional<RecordedRun> with_other_arguments;
   for (const api::MemberDocument& document : records->data) {
     for (const auto& [key, value] : document.values) {
-      const std::optional<int64_t> began_unix_ms = key == wanted ? ParseUtc(value) : std::nullopt;
+      const std::optional<int64_t> began = ParseUtc(value);
       // A record can be in the future, because this host's clock may be the slow one.
-      if (began_unix_ms && std::abs(run.began_unix_ms - *began_unix_ms) < run.period.millis() / 2) {
-        return true;
+      if (!began || std::abs(run.began_unix_ms - *began) >= run.period.millis() / 2) continue;
+      if (key == keys.job || (key == keys.lock && IsRunOfUnknownJob(document, keys, value))) {
+        return RecordedRun{document.member, *began};
       }
+      if (key.starts_with(keys.job_prefix)) with_other_arguments = {document.member, *began, true};
     }
   }
-  return false;
+  return with_other_arguments;
 }
 
 absl::Status RecordRun(api::ApiClient client, const ScheduledRun& run) {
-  const std::string prefix(kLastRunKeyPrefix);
-  const std::string key = prefix + run.lock;
+  const RunKeys keys = RunKeysOf(run);
+  const std::string time = FormatUtc(run.began_unix_ms);
   const Instant give_up = BootNow() + kRunRecordWriteTime;
-  api::StateUpdateRequest update{.set = {{key, FormatUtc(run.began_unix_ms)}}};
+  api::StateUpdateRequest update{.set = {{keys.lock, time}, {keys.job, time}}};
   // A starting node accepts writes before it answers reads. The next run then cleans up.
-  const auto records =
-      CallUntil(give_up, client, api::kGetState, {.prefix = prefix}, IsDaemonRestarting);
-  if (records.ok()) update.unset = SurplusRunKeys(records->data, key, run.began_unix_ms);
+  const auto records = CallUntil(give_up, client, api::kGetState,
+                                 {.prefix = std::string(kLastRunKeyPrefix)}, IsDaemonRestarting);
+  if (records.ok()) update.unset = SurplusRunKeys(records->data, keys, run.began_unix_ms);
   // A slow read must leave time for the write.
   const Instant write_end = std::max(give_up, BootNow() + Duration::Seconds(2));
   return CallUntil(write_end, client, api::kPostState, update, IsDaemonRestarting).status();

@@ -51,13 +51,19 @@ class LockHolder {
       : context_(context), run_(run), candidate_(context, run.candidate, std::move(client)) {}
 
   int Run() {
-    const ScheduledRun scheduled{run_.candidate.name, run_.period, UnixMillis()};
+    const ScheduledRun scheduled{run_.candidate.name, run_.period, run_.command, UnixMillis()};
     // A host that will skip the job must not keep the lock from one that would run it.
-    if (ShouldSkip(scheduled)) return static_cast<int>(run_.exit_if_held);
+    if (const std::optional<RecordedRun> recorded = FindRecord(scheduled)) {
+      // Hosts whose arguments differ start together each time, so a held lock needs no words.
+      if (recorded->has_other_arguments && !IsSkippedByHold()) ExplainSkip(*recorded);
+      return static_cast<int>(run_.exit_if_held);
+    }
     if (const std::optional<int> exit = Acquire()) return *exit;
     Instant hold_until = BootNow() + run_.hold_at_least;
-    if (ShouldSkip(scheduled)) {  // another run may have ended meanwhile
+    // Another run may have ended meanwhile.
+    if (const std::optional<RecordedRun> recorded = FindRecord(scheduled)) {
       candidate_.Release();
+      if (recorded->has_other_arguments) ExplainSkip(*recorded);
       return static_cast<int>(run_.exit_if_held);
     }
     context_.Note(absl::StrCat("Acquired lock ", run_.candidate.name, " with token ",
@@ -87,8 +93,18 @@ class LockHolder {
   bool IsScheduled() const { return run_.period > Duration(); }
   Duration RecordReadTime() const { return IsScheduled() ? run_.candidate.ttl() / 10 : Duration(); }
 
-  bool ShouldSkip(const ScheduledRun& scheduled) const {
-    return IsScheduled() && HasAlreadyRun(candidate_.client(), scheduled, RecordReadTime());
+  std::optional<RecordedRun> FindRecord(const ScheduledRun& scheduled) const {
+    if (!IsScheduled()) return std::nullopt;
+    return FindRecordedRun(candidate_.client(), scheduled, RecordReadTime());
+  }
+
+  bool IsSkippedByHold() { return candidate_.FindConfirmedHolder().has_value(); }
+
+  void ExplainSkip(const RecordedRun& recorded) {
+    context_.err() << "warning: skipped, because " << Escape(recorded.member) << " ran "
+                   << Escape(ShellQuote(run_.command[0])) << " with other arguments under lock "
+                   << run_.candidate.name << " at " << FormatUtc(recorded.began_unix_ms)
+                   << ". Different jobs need different locks.\n";
   }
 
   // Returns how long the lock must be held, so that the next holder sees the record.
