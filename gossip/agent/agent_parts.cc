@@ -473,7 +473,8 @@ absl::Status AgentParts::Start(const AgentHost& host,
   stale = std::make_unique<StaleProber>(
       node.get(), &roster(),
       StaleProber::Options{config.node.state_dir, never_stale, config.gossip.protocol.show_dead,
-                           [this] { return eviction_guard->is_evicted(); }});
+                           [this] { return eviction_guard->is_evicted(); },
+                           [this] { runner.Wake(stale.get()); }});
   runner.Add(stale.get(), StaleProber::kPause);
   roster().SetDeathListener([this] { runner.Wake(stale.get()); });
   // A cluster without a record has never had an issuer. Only a revocation list can reject a node

@@ -1,6 +1,7 @@
 #include "sotto/service.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <span>
 #include <system_error>
@@ -118,6 +119,30 @@ std::optional<SharedCheck> ParseSharedCheck(std::string_view text) {
   return check;
 }
 
+// These have their own fields after `check`, because 0.10.0 rejects a check with further words.
+constexpr std::array<std::pair<std::string_view, uint32_t SharedCheck::*>, 3> kCheckPaceFields = {
+    {{"check.interval_ms", &SharedCheck::interval_ms},
+     {"check.rise", &SharedCheck::rise},
+     {"check.fall", &SharedCheck::fall}}};
+
+void EncodeCheckPace(const SharedCheck& check, std::string* record) {
+  if (check.kind != SharedCheck::Kind::kHttp) return;
+  const SharedCheck defaults;
+  for (const auto& [field, member] : kCheckPaceFields) {
+    if (check.*member == defaults.*member) continue;
+    absl::StrAppend(record, std::string(field), "=", check.*member, "\n");
+  }
+}
+
+// An invalid value leaves the default.
+void DecodeCheckPace(std::string_view field, std::string_view value, SharedCheck* check) {
+  if (check->kind != SharedCheck::Kind::kHttp) return;
+  for (const auto& [name, member] : kCheckPaceFields) {
+    uint32_t number = 0;
+    if (field == name && ParseRecordNumber(value, &number)) check->*member = number;
+  }
+}
+
 bool DecodeRecordField(std::string_view field, std::string_view value, Service* service) {
   if (field == "port") return ParseRecordNumber(value, &service->port);
   if (field == "weight") return ParseRecordNumber(value, &service->weight);
@@ -132,6 +157,7 @@ bool DecodeRecordField(std::string_view field, std::string_view value, Service* 
   if (field == "name") service->name = value;
   if (field == "address") service->address = value;
   if (field == "check") service->check = DecodeSharedCheck(value);
+  DecodeCheckPace(field, value, &service->check);
   if (field == "status") {
     service->status = ParseServiceStatus(value).value_or(ServiceStatus::kFailing);
   }
@@ -280,6 +306,7 @@ std::string EncodeServiceRecord(const Service& service) {
   for (const std::string& tag : service.tags) absl::StrAppend(&record, "tag=", tag, "\n");
   const std::string check = EncodeSharedCheck(service.check);
   if (!check.empty()) absl::StrAppend(&record, "check=", check, "\n");
+  EncodeCheckPace(service.check, &record);
   record.append(kHealthBytes - status.size() - reason.size(), '\n');
   return record;
 }

@@ -15,7 +15,8 @@ namespace sotto {
 // A slash, followed by at most 1023 visible ASCII characters.
 absl::Status CheckHttpPath(std::string_view path);
 
-// One line of text, which is empty for kUnknown. `check` must be valid.
+// One line of text, which is empty for kUnknown. It omits the interval, `rise` and `fall`.
+// `check` must be valid.
 std::string EncodeSharedCheck(const SharedCheck& check);
 // An invalid check, or a kind of a later release, becomes kPrivate.
 SharedCheck DecodeSharedCheck(std::string_view text);

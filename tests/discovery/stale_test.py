@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import sys
+import time
 import unittest
 
 from web_traffic import WebServer
@@ -106,6 +107,23 @@ class StaleInstances(LookupTest):
         self.expect("n2")
 
 
+class ACoveredInstance(LookupTest):
+    def test_the_prober_sleeps_until_the_live_instances_go(self):
+        self.form(4)
+        cluster = self.cluster
+        for node in 1, 2, 3:
+            self.add(node, self.serve(node))
+        cluster.wait_for_addresses("web", [1, 2, 3])
+        cluster.kill(3)
+        self.expect("n2 n3")
+        tasks = pathlib.Path(f"/proc/{cluster.pid(0)}/task")
+        wait_for("no reconciler has a thread", lambda: "sotto-reconcile\n" not in [
+            name.read_text() for name in tasks.glob("*/comm")], retry_on=(OSError,))
+        for node in 1, 2:
+            cluster.run(node, "services", "drain", "web")
+        self.expect("n4")
+
+
 class ChecksInAPair(LookupTest):
     """n2's daemon is killed, and its backends keep accepting connections."""
 
@@ -132,6 +150,20 @@ class ChecksInAPair(LookupTest):
         self.cluster.stop_for_restart(0)
         self.cluster.launch(0)
         self.cluster.wait_for_addresses("web", [0, 1], [0])
+
+    def test_a_slow_check_keeps_its_interval_until_the_roles_are_switched(self):
+        self.cluster.run(0, "services", "drain", "web")
+        self.add(1, self.backend, "--tag=primary", "--http=/up", "--interval=30s", "--rise=1")
+        self.expect("n2")
+        self.backend.requests.clear()
+        self.lose_the_peer("n2")
+        self.expect("n2")
+        time.sleep(5)
+        self.assertEqual(self.backend.requests, ["/up"])
+        self.backend.statuses["/up"] = 404
+        self.cluster.run(0, "services", "undrain", "web")
+        self.expect("n1", "primary")
+        self.assertEqual(self.backend.requests, ["/up"] * 2)
 
     def test_a_denied_or_blocked_check_counts_as_not_repeated(self):
         check_server = WebServer("n2", self.cluster.addresses[1])

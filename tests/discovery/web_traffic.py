@@ -17,11 +17,13 @@ class WebServer:
     def __init__(self, name: str, address: str, port: int = 0) -> None:
         statuses: dict[str, int] = {}
         paths: set[str] = set()
-        self.statuses, self.requested_paths = statuses, paths
+        requests: list[str] = []
+        self.statuses, self.requested_paths, self.requests = statuses, paths, requests
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
                 paths.add(self.path)
+                requests.append(self.path)
                 is_busy = self.headers.get_all("Host") == ["busy.test"]
                 if not (status := statuses.get(self.path, 429 if is_busy else 200)):
                     self.rfile.read()  # until the client gives up

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import unittest
 
-for directory in ("../support", "../../cmd/python"):
+for directory in ("../support", "../discovery", "../../cmd/python"):
     sys.path.append(os.path.join(os.path.dirname(__file__), directory))
 import postgres  # noqa: E402
 from local_cluster import BUILT, call_api, skip_without_root, temporary_directory  # noqa: E402
@@ -21,6 +21,7 @@ from previous_programs import previous_programs  # noqa: E402
 from service_cluster import ServiceCluster  # noqa: E402
 from sotto_client import Client  # noqa: E402
 from waiting import LIMIT_S, Failure, wait_for  # noqa: E402
+from web_traffic import WebServer  # noqa: E402
 
 
 class Fixture(unittest.TestCase):
@@ -69,24 +70,40 @@ class MixedCluster(Fixture):
             lines = cluster.log(node).splitlines()
             self.assertEqual([line for line in lines if not re.search(" info | member_", line)], [])
 
-    def test_render_follows_two_services_of_the_release(self):
-        cluster = self.place(1)
+    def test_each_version_skips_a_job_that_the_other_has_run(self):
+        cluster = self.place(2, [1])
         cluster.form()
-        self.select([0])  # only the commands, because the daemon is already running
-        template, output = cluster.home(0) / "template", cluster.home(0) / "out"
-        template.write_text("{{#services.a}}{{port}}{{/services.a}}"
-                            "{{#services.b}}{{port}}{{/services.b}}")
-        cluster.run(0, "services", "add", "a", "1")
-        with subprocess.Popen(cluster.cli(0, "render", "--template", template,
-                                          "--to", output)) as render:
-            try:
-                for port in "2", "3":
-                    cluster.run(0, "services", "add", "b", port)
-                    self.expect("the file has both services",
-                                lambda: output.exists() and output.read_text() == f"1{port}")
-            finally:
-                render.kill()
-        self.assertEqual(cluster.run(0, "render", "--template", template), "13")
+        cluster.run(0, "lock", "voters", "set", "n1")
+
+        def runs(node, lock, every="1h"):
+            return "ran" in cluster.run(node, "lock", lock, "--every", every, "--hold-at-least",
+                                        "100ms", "--", "echo", "ran")
+
+        self.assertEqual([runs(0, "old"), runs(1, "old"), runs(1, "old", "1d")],
+                         [True, False, False])
+        self.assertEqual([runs(1, "new"), runs(0, "new"), runs(1, "new", "1d")],
+                         [True, False, True])
+        cluster.stop_for_restart(1)
+        self.select(())
+        cluster.start(1)
+        self.expect("the state is ready", lambda: cluster.run(1, "state", "ls"))
+        self.assertFalse(runs(1, "new"))
+
+    def test_each_version_repeats_the_check_of_the_other(self):
+        cluster = self.place(4, [1, 3])
+        cluster.form()
+        for node in 2, 3:
+            server = WebServer("web", cluster.addresses[node])
+            self.addCleanup(server.close)
+            cluster.run(node, "services", "add", "web", str(server.port), "--http=/up",
+                        "--interval=30s", "--rise=1", "--fall=3")
+        cluster.wait_for_addresses("web", [2, 3])
+        for node in 2, 3:
+            cluster.kill(node)
+        for node in 0, 1:
+            self.expect(f"node {node} has checked both", lambda: [("stale", None)] * 2 == [
+                (row["reason"], row.get("unchecked"))
+                for row in cluster.data(node, "services", "--served")])
 
     def test_a_prefix_subscription_has_no_gap_in_either_direction(self):
         cluster = self.place(2, [1])

@@ -7,43 +7,30 @@
 #include <memory>
 #include <set>
 
-#include "gossip/agent/catalog/socket_check.h"
 #include "gossip/state/shared_check.h"
 
 namespace sotto {
 namespace {
 
-using BackendResult = BackendProbes::Result;
-
-constexpr Duration kRepeatedCheckPause = Duration::Seconds(2);
 // The owner's timeout does not include the network between the hosts.
 constexpr Duration kRepeatedCheckTravelTime = Duration::Seconds(2);
 constexpr Duration kRepeatedCheckTimeoutMax = Duration::Seconds(30);
-// A first result that takes longer counts as not repeated until it arrives. A member is suspect for
-// longer than this, so a slow check causes no gap at its death.
-constexpr Duration kFirstCheckResultWait = Duration::Millis(1500);
 
 Endpoint CheckedEndpointOf(const BackendProbes::Target& target) {
   return {target.endpoint.ip, target.check.port == 0 ? target.endpoint.port : target.check.port};
 }
 
-BackendResult RepeatHttpCheck(const BackendProbes::Target& target, int stop_fd) {
+CheckResult RepeatHttpCheck(const BackendProbes::Target& target, int stop_fd) {
   const SharedCheck& check = target.check;
   const Duration timeout = std::min(Duration::Millis(check.timeout_ms), kRepeatedCheckTimeoutMax);
-  const CheckResult result =
-      RunSocketCheck({.target = CheckedEndpointOf(target),
-                      .timeout = timeout + kRepeatedCheckTravelTime,
-                      .path = check.path,
-                      .statuses = {check.statuses.begin(), check.statuses.end()}},
-                     stop_fd);
-  if (result.reason == ServiceReason::kNone) return BackendResult::kPassing;
-  // A firewall or an access list may admit only the owner.
-  const bool is_blocked = result.is_turned_away && CheckedEndpointOf(target) != target.endpoint;
-  const bool is_denied = result.http_status == 401 || result.http_status == 403;
-  return is_blocked || is_denied ? BackendResult::kUnchecked : BackendResult::kFailing;
+  return RunSocketCheck({.target = CheckedEndpointOf(target),
+                         .timeout = timeout + kRepeatedCheckTravelTime,
+                         .path = check.path,
+                         .statuses = {check.statuses.begin(), check.statuses.end()}},
+                        stop_fd);
 }
 
-bool HasRequestEnded(const std::future<BackendResult>& request) {
+bool HasRequestEnded(const std::future<CheckResult>& request) {
   return request.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
 }
 
@@ -71,7 +58,7 @@ void BackendProbes::SetTargets(const std::vector<Target>& targets, Instant now) 
     if (target.check.kind == SharedCheck::Kind::kConnect) ports.insert(CheckedEndpointOf(target));
     if (target.check.kind != SharedCheck::Kind::kHttp) continue;
     http_.insert(before.extract(KeyOf(target)));
-    http_.try_emplace(KeyOf(target), HttpCheck{.target = target});
+    http_[KeyOf(target)].target = target;
   }
   for (auto& [key, check] : before) {
     if (check.request.valid()) abandoned_.push_back(std::move(check.request));
@@ -79,28 +66,31 @@ void BackendProbes::SetTargets(const std::vector<Target>& targets, Instant now) 
   ports_.SetTargets(ports, now);
 }
 
+void BackendProbes::Recheck(const Target& target) {
+  const auto found = http_.find(KeyOf(target));
+  if (found != http_.end()) found->second.state.Recheck();
+}
+
 bool BackendProbes::Advance(Instant now) {
   bool has_changed = ports_.Advance(now);
   for (auto& [key, check] : http_) {
-    const Result before = check.result;
+    const BackendHealth before = check.state.health();
     AdvanceHttp(check, now);
-    has_changed |= check.result != before;
+    has_changed |= check.state.health() != before;
   }
   StartDueRequests(now);
   return has_changed;
 }
 
 void BackendProbes::AdvanceHttp(HttpCheck& check, Instant now) {
-  if (check.request.valid() && HasRequestEnded(check.request)) check.result = check.request.get();
-  const Result connection = ConnectionTo(check.target.endpoint);
-  if (connection == Result::kFailing) {
-    // Whatever opens the port next must pass the check first.
-    check.result = Result::kFailing;
-    check.next_request = now;
-  } else if (connection == Result::kPassing && check.result == Result::kPending) {
-    check.pending_until = std::min(check.pending_until, now + kFirstCheckResultWait);
-    if (now >= check.pending_until) check.result = Result::kUnchecked;
+  const Target& target = check.target;
+  if (check.request.valid() && HasRequestEnded(check.request)) {
+    const bool has_own_port = CheckedEndpointOf(target) != target.endpoint;
+    check.state.OnResult(target.check, check.request.get(), has_own_port);
   }
+  const BackendHealth connection = ConnectionTo(target.endpoint);
+  if (connection == BackendHealth::kFailing) check.state.OnPortClosed();
+  if (connection == BackendHealth::kPassing) check.state.OnPortOpen(now);
 }
 
 // Only a backend that accepts connections gets a request, so a dead host occupies no thread.
@@ -109,50 +99,50 @@ void BackendProbes::StartDueRequests(Instant now) {
   size_t running = abandoned_.size();
   std::multimap<Instant, HttpCheck*> due;
   for (auto& [key, check] : http_) {
+    const Instant next = check.state.next_request();
     if (check.request.valid()) {
       ++running;
-    } else if (now >= check.next_request && ConnectionTo(key.first) == Result::kPassing) {
-      due.emplace(check.next_request, &check);
+    } else if (now >= next && ConnectionTo(key.first) == BackendHealth::kPassing) {
+      due.emplace(next, &check);
     }
   }
   for (auto next = due.begin(); next != due.end() && running < kRequestsMax; ++next, ++running) {
-    if (!stop_.ok()) stop_ = Descriptor(eventfd(0, EFD_CLOEXEC));
-    HttpCheck& check = *next->second;
-    const auto result = std::make_shared<std::promise<Result>>();
-    check.request = result->get_future();
-    check.next_request = now + kRepeatedCheckPause;
-    const auto request = [result, target = check.target, stop_fd = stop_.get()] {
-      result->set_value(RepeatHttpCheck(target, stop_fd));
-    };
-    if (!stop_.ok() || !workers_.Post(request)) result->set_value(Result::kUnchecked);
+    StartRequest(*next->second, now);
   }
 }
 
-BackendProbes::Result BackendProbes::ConnectionTo(const Endpoint& endpoint) const {
+void BackendProbes::StartRequest(HttpCheck& check, Instant now) {
+  if (!stop_.ok()) stop_ = Descriptor(eventfd(0, EFD_CLOEXEC));
+  const auto result = std::make_shared<std::promise<CheckResult>>();
+  std::future<CheckResult> future = result->get_future();
+  const auto request = [result, target = check.target, stop_fd = stop_.get()] {
+    result->set_value(RepeatHttpCheck(target, stop_fd));
+  };
+  check.state.OnRequest(check.target.check, now);
+  if (stop_.ok() && workers_.Post(request)) {
+    check.request = std::move(future);
+  } else {
+    check.state.OnNotSent();
+  }
+}
+
+BackendHealth BackendProbes::ConnectionTo(const Endpoint& endpoint) const {
   const auto found = accepts().find(endpoint);
-  if (found == accepts().end()) return Result::kPending;
-  return found->second ? Result::kPassing : Result::kFailing;
+  if (found == accepts().end()) return BackendHealth::kPending;
+  return found->second ? BackendHealth::kPassing : BackendHealth::kFailing;
 }
 
-BackendProbes::Result BackendProbes::ResultOf(const Target& target) const {
-  const Result connection = ConnectionTo(target.endpoint);
-  if (connection != Result::kPassing) return connection;
-  switch (target.check.kind) {
-    case SharedCheck::Kind::kPrivate:
-      return Result::kUnchecked;
-    case SharedCheck::Kind::kConnect: {
-      // A closed check port looks the same as a blocked one.
-      const Result check = ConnectionTo(CheckedEndpointOf(target));
-      return check == Result::kFailing ? Result::kUnchecked : check;
-    }
-    case SharedCheck::Kind::kHttp: {
-      const auto found = http_.find(KeyOf(target));
-      return found == http_.end() ? Result::kPending : found->second.result;
-    }
-    case SharedCheck::Kind::kUnknown:  // COMPAT(0.9.0): an open port is enough for its instances
-      break;
+BackendHealth BackendProbes::HealthOf(const Target& target) const {
+  const BackendHealth connection = ConnectionTo(target.endpoint);
+  if (connection != BackendHealth::kPassing) return connection;
+  if (target.check.kind == SharedCheck::Kind::kConnect) {
+    // A closed check port looks the same as a blocked one.
+    const BackendHealth check = ConnectionTo(CheckedEndpointOf(target));
+    return check == BackendHealth::kFailing ? BackendHealth::kUnchecked : check;
   }
-  return Result::kPassing;
+  if (target.check.kind != SharedCheck::Kind::kHttp) return BackendHealth::kUnchecked;
+  const auto found = http_.find(KeyOf(target));
+  return found == http_.end() ? BackendHealth::kPending : found->second.state.health();
 }
 
 }  // namespace sotto

@@ -7,7 +7,6 @@
 #define SOTTO_GOSSIP_AGENT_CATALOG_BACKEND_PROBES_H_
 
 #include <cstddef>
-#include <cstdint>
 #include <future>
 #include <map>
 #include <string>
@@ -15,6 +14,8 @@
 #include <vector>
 
 #include "gossip/agent/catalog/port_probes.h"
+#include "gossip/agent/catalog/repeated_check.h"
+#include "gossip/agent/catalog/socket_check.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/worker_pool.h"
 #include "sotto/member.h"
@@ -32,20 +33,16 @@ class BackendProbes {
     Endpoint endpoint;
     SharedCheck check;  // it goes to the IP address of `endpoint`
   };
-  enum class Result : uint8_t {
-    kPending,
-    kFailing,    // it accepts no connection, or fails its check
-    kUnchecked,  // it accepts connections, but its check could not be repeated
-    kPassing,
-  };
 
   ~BackendProbes();
 
   void SetTargets(const std::vector<Target>& targets, Instant now);
+  // Repeats the target's HTTP check at once, and lets that result decide alone.
+  void Recheck(const Target& target);
   bool has_targets() const { return ports_.has_targets(); }
   // Starts and finishes probes, and waits at most 20 ms. Returns whether a result has changed.
   bool Advance(Instant now);
-  Result ResultOf(const Target& target) const;
+  BackendHealth HealthOf(const Target& target) const;
   // The latest result of each connection.
   const std::map<Endpoint, bool>& accepts() const { return ports_.accepts(); }
 
@@ -54,22 +51,21 @@ class BackendProbes {
 
   struct HttpCheck {
     Target target;
-    Result result = Result::kPending;
-    Instant pending_until = Instant::Never();
-    Instant next_request{};
-    std::future<Result> request{};  // valid while one is queued or running
+    RepeatedCheck state{};
+    std::future<CheckResult> request{};  // valid while one is queued or running
   };
   using HttpKey = std::pair<Endpoint, std::string>;  // with the encoded check
 
   static HttpKey KeyOf(const Target& target);
-  Result ConnectionTo(const Endpoint& endpoint) const;
+  BackendHealth ConnectionTo(const Endpoint& endpoint) const;
   void AdvanceHttp(HttpCheck& check, Instant now);
   void StartDueRequests(Instant now);
+  void StartRequest(HttpCheck& check, Instant now);
 
   PortProbes ports_;
   std::map<HttpKey, HttpCheck> http_;
-  std::vector<std::future<Result>> abandoned_;  // requests of former targets that are still running
-  Descriptor stop_;                             // opened with the first request
+  std::vector<std::future<CheckResult>> abandoned_;  // running requests of former targets
+  Descriptor stop_;                                  // opened with the first request
   WorkerPool workers_{"sotto-recheck", kRequestsMax};
 };
 

@@ -34,6 +34,12 @@ void EncodeStoredInstance(const StoredInstance& stored, lists::Instance* out) {
   }
   for (const std::string& tag : service.tags) out->add_tags(tag);
   out->set_check(EncodeSharedCheck(service.check));
+  const SharedCheck defaults;
+  if (service.check.interval_ms != defaults.interval_ms) {
+    out->set_interval_ms(service.check.interval_ms);
+  }
+  if (service.check.rise != defaults.rise) out->set_rise(service.check.rise);
+  if (service.check.fall != defaults.fall) out->set_fall(service.check.fall);
   out->set_is_reached(stored.is_reached);
 }
 
@@ -45,6 +51,9 @@ std::optional<ServiceInstance> DecodeStoredInstance(const lists::Instance& store
                   .weight = stored.weight(),
                   .tags = {stored.tags().begin(), stored.tags().end()},
                   .check = DecodeSharedCheck(stored.check())};
+  if (stored.has_interval_ms()) service.check.interval_ms = stored.interval_ms();
+  if (stored.has_rise()) service.check.rise = stored.rise();
+  if (stored.has_fall()) service.check.fall = stored.fall();
   for (const lists::Label& label : stored.labels()) service.labels[label.key()] = label.value();
   const auto address = ParseIp(service.address);
   if (!address || !ValidateService(service).ok() || !IsValidMemberName(stored.member())) {

@@ -17,7 +17,6 @@ bool IsConfirmedByGossip(const ServiceInstance& instance) {
 // What the live members offer of one service.
 struct LiveOffer {
   bool is_served = false;                                  // suspects included
-  bool has_replacement = false;                            // an instance has just begun to pass
   std::map<std::set<std::string>, size_t> confirmed_tags;  // counts the confirmed instances
 
   // Whether every lookup that matches `lost` also matches two confirmed instances. With only one,
@@ -66,8 +65,6 @@ void StalePolicy::Track(const Input& input) {
 
 // A member that has returned is not dead, so its own state decides about its instances.
 bool StalePolicy::AwaitsState(const Input& input, const ServiceInstance& instance, Recent& recent) {
-  // COMPAT(0.9.0): its instance may be an old primary whose check this node cannot see.
-  if (instance.service.check.kind == SharedCheck::Kind::kUnknown) return false;
   const bool has_returned = input.returned.contains(instance.member);
   recent.returned_at = has_returned ? std::min(recent.returned_at, input.now) : Instant::Never();
   return has_returned && input.now < recent.returned_at + kStateWaitTime;
@@ -75,12 +72,13 @@ bool StalePolicy::AwaitsState(const Input& input, const ServiceInstance& instanc
 
 std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
   std::map<std::string, LiveOffer> offers;
+  replaced_.clear();
   for (const ServiceInstance& instance : input.instances) {
     const Service& service = instance.service;
     LiveOffer& offer = offers[absl::AsciiStrToLower(service.name)];
     offer.is_served |= instance.served;
     if (IsConfirmedByGossip(instance)) {
-      offer.has_replacement |= !IsRecent(instance);
+      if (!IsRecent(instance)) replaced_.insert(absl::AsciiStrToLower(service.name));
       ++offer.confirmed_tags[std::set<std::string>(service.tags.begin(), service.tags.end())];
     }
   }
@@ -106,7 +104,8 @@ std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
     if (IsNeededByService(input, offer, recent.is_kept)) {
       recent.is_kept = true;
       recent.needed_until = input.now + kReturnTime;
-    } else if (offer.has_replacement || (input.now >= recent.needed_until && !input.is_cut_off)) {
+    } else if (HasReplacement(*instance) ||
+               (input.now >= recent.needed_until && !input.is_cut_off)) {
       recent.is_kept &= awaits_state;
     }
     if (!recent.is_kept && offer.Covers(instance->service)) continue;
@@ -116,6 +115,16 @@ std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
     selected.back().fallback = !recent.is_kept;
   }
   return selected;
+}
+
+bool StalePolicy::HasReplacement(const ServiceInstance& instance) const {
+  return replaced_.contains(absl::AsciiStrToLower(instance.service.name));
+}
+
+Instant StalePolicy::NextExpiry() const {
+  Instant next = Instant::Never();
+  for (const auto& [key, recent] : recent_) next = std::min(next, recent.expiry);
+  return next;
 }
 
 }  // namespace sotto

@@ -56,6 +56,10 @@ class StalePolicy {
   }
   // Whether a later Select can return the instance.
   bool IsRecent(const ServiceInstance& instance) const { return recent_.contains(KeyOf(instance)); }
+  // Whether the last Select saw an instance of the same service begin to pass on a live member.
+  bool HasReplacement(const ServiceInstance& instance) const;
+  // When the next lost instance stops being recent, unless it is probed.
+  Instant NextExpiry() const;
 
  private:
   using Key = std::pair<std::string, std::string>;  // the member and the id
@@ -71,6 +75,7 @@ class StalePolicy {
   static bool AwaitsState(const Input& input, const ServiceInstance& instance, Recent& recent);
 
   std::map<Key, Recent> recent_;
+  std::set<std::string> replaced_;  // the services of HasReplacement, in lower case
 };
 
 }  // namespace sotto

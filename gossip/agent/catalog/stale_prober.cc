@@ -39,14 +39,6 @@ bool HasSignedAddress(const NodeView& view, const ServiceInstance& instance) {
          std::ranges::count(owner->claims->addresses, instance.endpoint.ip, &Endpoint::ip) > 0;
 }
 
-// A member whose state is full omits its checks, so no other node can repeat them.
-// COMPAT(0.9.0): its members share no checks either. They lack this capability.
-bool HasOmittedCheck(const NodeView& view, const ServiceInstance& instance) {
-  if (instance.service.check.kind != SharedCheck::Kind::kUnknown) return false;
-  const MemberInfo* owner = OwnerIn(view, instance.member);
-  return owner != nullptr && (owner->claims->capabilities & kCapabilityEndedProcesses) != 0;
-}
-
 // It omits loopback addresses, which all members of a cluster on one machine can share.
 std::map<Endpoint, std::string> LiveHostsByAddress(const NodeView& view) {
   std::map<Endpoint, std::string> hosts;
@@ -121,7 +113,7 @@ StaleProber::StaleProber(Node* node, const Roster* roster, Options options)
     if (!one.is_recent) continue;
     policy_.Remember(one.instance, std::ranges::binary_search(awaited_, one.instance.member));
   }
-  Step();
+  Advance(SteadyNow());
 }
 
 bool StaleProber::IsDue() {
@@ -131,14 +123,31 @@ bool StaleProber::IsDue() {
 
 bool StaleProber::Step() {
   const Instant now = SteadyNow();
+  Advance(now);
+  const bool repeats = probes_.has_targets() || is_cut_off_ending_ ||
+                       (!restored_.empty() && now < started_ + kStaleRejoinTime);
+  // A live instance that fails can make a lost one needed.
+  WatchServices(has_unconfirmed_ && !repeats);
+  return repeats;
+}
+
+void StaleProber::Advance(Instant now) {
   if (Observe(now)) Update(now);
   if (probes_.Advance(now)) Update(now);
   if (now >= next_store_) Store();
-  // A check that fails wakes no step, but it can make a lost instance needed.
-  return !is_settled_ || (!restored_.empty() && now < started_ + kStaleRejoinTime);
+}
+
+void StaleProber::WatchServices(bool is_needed) {
+  if (!is_needed) return services_watch_.reset();
+  if (services_watch_ != nullptr) return;
+  services_watch_ = node_.WatchState(
+      [wake = options_.wake, seen = state_->services_revision()](const auto& state) mutable {
+        if (std::exchange(seen, state->services_revision()) != state->services_revision()) wake();
+      });
 }
 
 void StaleProber::Stop() {
+  WatchServices(false);
   if (Observe(SteadyNow())) Update(SteadyNow());
   Store();
 }
@@ -158,16 +167,20 @@ bool StaleProber::Observe(Instant now) {
                   std::ranges::any_of(unreached_, [this](const MemberAddress& address) {
                     return IsReachedInView(address);
                   });
-  const Duration pause = probes_.has_targets() ? kStaleUpdatePause : kUnprobedUpdatePause;
+  // A live member's new address can decide about a lost instance at the old one.
+  const bool have_members_changed =
+      counts != alive_and_dead_ ||
+      (view_->set_hash != updated_set_hash_ && now >= updated_ + kUnprobedUpdatePause);
   must_update_ |= before == nullptr || before->services_revision() != state_->services_revision() ||
-                  was_alone != is_alone_ || restored != restored_.size() ||
-                  (!is_settled_ && (counts != alive_and_dead_ || now >= updated_ + pause));
+                  was_alone != is_alone_ || restored != restored_.size() || now >= next_update_ ||
+                  (has_unconfirmed_ && have_members_changed);
   return must_update_;
 }
 
 void StaleProber::Update(Instant now) {
   must_update_ = false;
   updated_ = now;
+  updated_set_hash_ = view_->set_hash;
   ListInstances(*state_);
   MarkReachedInstances();
 
@@ -191,7 +204,8 @@ void StaleProber::Update(Instant now) {
   if (std::ranges::any_of(input.instances, is_unconfirmed)) input.reach = CountReach();
   if (has_lost) input.live_hosts = LiveHostsByAddress(*view_);
 
-  StaleSet stale = Probe(policy_.Select(input), awaits_contact);
+  const std::vector<ServiceInstance> selected = policy_.Select(input);
+  StaleSet stale = Probe(selected, awaits_contact);
   stale.is_cut_off = input.is_cut_off;
   stale.known_dead = known_dead_;
   // A node announces itself after it has tried its contacts.
@@ -206,10 +220,18 @@ void StaleProber::Update(Instant now) {
       stale.restored.push_back(one);
     }
   }
-  is_settled_ = stale.is_cut_off == is_alone_ && !probes_.has_targets() &&
-                std::ranges::none_of(input.instances, is_unconfirmed);
+  has_unconfirmed_ = std::ranges::any_of(input.instances, is_unconfirmed);
+  is_cut_off_ending_ = stale.is_cut_off != is_alone_;
+  next_update_ = NextUpdate(!selected.empty() || input.reach != StalePolicy::Reach::kMoreThanHalf);
   must_store_ = state_->ready();
   if (stale != *node_.State()->stale()) NodeInternals(node_).SetStale(std::move(stale));
+}
+
+// A lost instance that live ones cover changes only when it expires.
+Instant StaleProber::NextUpdate(bool may_need_lost) const {
+  if (probes_.has_targets()) return updated_ + kStaleUpdatePause;
+  if (may_need_lost || is_cut_off_ending_) return updated_ + kUnprobedUpdatePause;
+  return policy_.NextExpiry();
 }
 
 void StaleProber::DropRestored(const ClusterState& state, Instant now) {
@@ -244,9 +266,6 @@ void StaleProber::ListInstances(const ClusterState& state) {
   if (!gossiped.ok()) return;
   for (ServiceInstance& instance : *gossiped) {
     if (instance.member_state != MemberState::kAlive && IsRemoved(instance.member)) continue;
-    if (HasOmittedCheck(*view_, instance)) {
-      instance.service.check = {.kind = SharedCheck::Kind::kPrivate};
-    }
     const bool is_signed = HasSignedAddress(*view_, instance);
     instances_.push_back({.instance = std::move(instance), .is_signed = is_signed});
   }
@@ -288,13 +307,6 @@ StaleSet StaleProber::Probe(const std::vector<ServiceInstance>& selected, bool a
   }
   StaleSet stale;
   std::vector<BackendProbes::Target> targets;
-  // COMPAT(0.9.0): its instances never count as unchecked. Without them, the other lost instances
-  // of their service could fail to outnumber the passing ones, so those keep the old rule too.
-  std::set<std::string> with_old_rule;
-  for (const ServiceInstance& one : selected) {
-    if (one.service.check.kind == SharedCheck::Kind::kUnknown)
-      with_old_rule.insert(one.service.name);
-  }
   for (const ServiceInstance& one : selected) {
     const MemberInfo* owner = OwnerIn(*view_, one.member);
     const bool is_expected = owner != nullptr ? owner->state == MemberState::kAlive
@@ -305,15 +317,15 @@ StaleSet StaleProber::Probe(const std::vector<ServiceInstance>& selected, bool a
     // A member can sign any address, so that alone must not direct this node's requests.
     if (NeedsOwnProbe(target.check) && !reached_.contains(MemberAddressOf(one))) target.check = {};
     if (is_probed) targets.push_back(target);
-    using Result = BackendProbes::Result;
-    const Result result = is_probed ? probes_.ResultOf(target) : Result::kPending;
-    if (result == Result::kPending) {
+    // The roles of a pair may have been switched.
+    if (is_probed && policy_.HasReplacement(one)) probes_.Recheck(target);
+    const BackendHealth health = is_probed ? probes_.HealthOf(target) : BackendHealth::kPending;
+    if (health == BackendHealth::kPending) {
       stale.unverified.insert(absl::AsciiStrToLower(one.service.name));
-    } else if (result != Result::kFailing) {
+    } else if (health != BackendHealth::kFailing) {
       const std::tuple key(one.member, one.service.name, one.endpoint);
       (one.fallback ? stale.fallbacks : stale.accepting).insert(key);
-      const bool must_outnumber = !one.fallback && !with_old_rule.contains(one.service.name);
-      if (result == Result::kUnchecked && must_outnumber) stale.unchecked.insert(key);
+      if (health == BackendHealth::kUnchecked && !one.fallback) stale.unchecked.insert(key);
     }
   }
   probes_.SetTargets(targets, updated_);

@@ -36,9 +36,10 @@ class StaleProber final : public Reconciler {
     std::vector<std::string> never_stale;  // service names, or "*"
     Duration show_dead;
     std::function<bool()> is_evicted;  // whether this node is
+    std::function<void()> wake;        // asks for a step, from any thread
   };
 
-  // Reads the stored instances. Create it before the node runs, and wake it for each change.
+  // Reads the stored instances. Create it before the node runs, and wake it for each view.
   StaleProber(Node* node, const Roster* roster, Options options);
 
   bool IsDue() override;
@@ -49,9 +50,13 @@ class StaleProber final : public Reconciler {
  private:
   using MemberAddress = std::pair<std::string, Endpoint>;
 
+  void Advance(Instant now);
+  // While it is on, a change of any service wakes this prober.
+  void WatchServices(bool is_needed);
   // Reads the node without copying an instance. Returns whether Update, which does, is needed.
   bool Observe(Instant now);
   void Update(Instant now);
+  Instant NextUpdate(bool may_need_lost) const;
   void DropRestored(const ClusterState& state, Instant now);
   void ListInstances(const ClusterState& state);
   void MarkReachedInstances();
@@ -94,9 +99,14 @@ class StaleProber final : public Reconciler {
 
   // Set by Update.
   Instant updated_;
+  Instant next_update_ = Instant::Never();  // even if nothing changes
+  SetHash updated_set_hash_;
   bool was_cut_off_ = false;
+  bool is_cut_off_ending_ = false;         // this node has reached a member again
+  bool has_unconfirmed_ = false;           // a recent instance has a suspect or lost member
   std::vector<StoredInstance> instances_;  // from gossip and from `restored_`
-  bool is_settled_ = false;                // time alone changes nothing
+
+  std::unique_ptr<Node::Subscription> services_watch_;
 };
 
 }  // namespace sotto

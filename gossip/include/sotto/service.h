@@ -55,7 +55,7 @@ struct SharedCheck {
     kPrivate,  // only the owner can tell whether the instance is healthy
     kConnect,  // a TCP connection is enough
     kHttp,     // a GET request without TLS or extra headers
-    kUnknown,  // COMPAT(0.9.0): its records do not describe the check
+    kUnknown,  // the record omits the check, as in a full state; it counts as kPrivate
   };
   Kind kind = Kind::kPrivate;
   uint16_t port = 0;  // 0: the instance's port
@@ -63,6 +63,9 @@ struct SharedCheck {
   std::string path{};             // without a query string
   std::set<uint16_t> statuses{};  // those that pass; empty: 200 to 299
   uint32_t timeout_ms = 2000;
+  uint32_t interval_ms = 2000;  // other nodes wait at least 2 s
+  uint32_t rise = 2;            // successes in a row that make a failing instance pass
+  uint32_t fall = 2;            // failures in a row that make a passing instance fail
 
   friend bool operator==(const SharedCheck&, const SharedCheck&) = default;
 };

@@ -177,6 +177,19 @@ TEST(ServiceRecordTest, AReceiverRepeatsOnlyAValidCheck) {
   EXPECT_THAT(ValidateService(service), HasCode("SERVICE_INVALID"));
 }
 
+TEST(ServiceRecordTest, ACheckHasItsPaceInOwnFieldsUnlessThatIsTheDefault) {
+  Service service{.name = "web", .id = "web", .port = 80};
+  service.check = {.kind = SharedCheck::Kind::kHttp, .path = "/"};
+  EXPECT_EQ(EncodeServiceRecord(service).find("check."), std::string::npos);
+  service.check.interval_ms = 30'000;
+  service.check.fall = 3;
+  const std::string record = EncodeServiceRecord(service);
+  EXPECT_NE(record.find("\ncheck=http 0 2000 /\ncheck.interval_ms=30000\ncheck.fall=3\n\n"),
+            std::string::npos);
+  EXPECT_EQ(DecodeServiceRecord("web", record), service);
+  EXPECT_EQ(DecodeServiceRecord("web", record + "check.rise=-1\ncheck.fall=9x\n"), service);
+}
+
 // Sets the member's state, and gives it an instance of web with `tag`.
 ClusterStateRef WithMember(const ClusterState& state, const std::string& member,
                            MemberState member_state, const std::string& tag = "any") {

@@ -132,7 +132,12 @@ SharedCheck SharedCheckOf(const ServiceConfig& service) {
   SharedCheck shared{.kind = SharedCheck::Kind::kHttp,
                      .port = port,
                      .path = *check.http,
-                     .timeout_ms = static_cast<uint32_t>(check.Timeout().millis())};
+                     .timeout_ms = static_cast<uint32_t>(check.Timeout().millis()),
+                     .rise = static_cast<uint32_t>(check.Rise()),
+                     .fall = static_cast<uint32_t>(check.Fall())};
+  // The default is also the shortest interval at which a member repeats a check.
+  shared.interval_ms =
+      std::max(shared.interval_ms, static_cast<uint32_t>(check.Interval().millis()));
   for (const int64_t status : check.statuses) shared.statuses.insert(static_cast<uint16_t>(status));
   return shared;
 }

@@ -100,12 +100,30 @@ TEST_F(StalePolicyTest, ANewPrimaryReplacesTheOldOneAtOnce) {
 TEST_F(StalePolicyTest, ANewInstanceDoesNotReplaceOneWhoseMemberHasReturned) {
   EXPECT_EQ(FromPassingTo("xxxf"), "123");
   Set("xxxp");
-  input_.returned = {"1", "2"};
-  input_.instances[1].service.check.kind = SharedCheck::Kind::kUnknown;
+  input_.returned = {"1"};
   EXPECT_EQ(After({}), "12?3?");
   input_.returned.insert("3");
   EXPECT_EQ(After(StalePolicy::kReturnTime), "12?3?");
   EXPECT_EQ(After(StalePolicy::kStateWaitTime), "1?2?3?");
+}
+
+TEST_F(StalePolicyTest, OnlyAnInstanceThatBeginsToPassIsAReplacement) {
+  FromPassingTo("xfp");
+  EXPECT_FALSE(policy_.HasReplacement(input_.instances[0]));
+  Set("xpp");
+  After({});
+  EXPECT_TRUE(policy_.HasReplacement(input_.instances[0]));
+  After({});
+  EXPECT_FALSE(policy_.HasReplacement(input_.instances[0]));
+}
+
+TEST_F(StalePolicyTest, ACoveredInstanceHasOnlyItsExpiryAhead) {
+  FromPassingTo("ppp");
+  EXPECT_EQ(policy_.NextExpiry(), Instant::Never());
+  EXPECT_EQ(FromPassingTo("ppx"), "");
+  EXPECT_EQ(policy_.NextExpiry(), input_.now + StalePolicy::kGiveUpTime);
+  After(StalePolicy::kGiveUpTime);
+  EXPECT_EQ(policy_.NextExpiry(), Instant::Never());
 }
 
 TEST_F(StalePolicyTest, ASuspicionKeepsAnInstanceButBringsNoneBack) {
@@ -183,7 +201,7 @@ TEST(LastServedFileTest, ValidatesInstancesAndProbesNoneFromAnOldFile) {
   StoredInstance probed{Backend(1, 'x'), true, true}, foreign{Backend(2, 'x'), true, false};
   StoredInstance drained{Backend(3, 'x')};
   probed.instance.service.tags = {"blue"};
-  probed.instance.service.check = {SharedCheck::Kind::kHttp, 81, "/up", {204}};
+  probed.instance.service.check = {SharedCheck::Kind::kHttp, 81, "/up", {204}, 500, 30'000, 1, 3};
   probed.is_reached = true;
   drained.instance.service.status = ServiceStatus::kDraining;
   LastServedFile(dir.path()).Save({});

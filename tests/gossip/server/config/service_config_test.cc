@@ -81,6 +81,16 @@ TEST(ServiceConfig, SharesOnlyAPlainCheckWithTheMembers) {
   }
 }
 
+TEST(ServiceConfig, SharesTheIntervalOnlyIfItSlowsTheMembersDown) {
+  const auto shared = [](const std::string& settings) {
+    const ConfigResult result = Load(kWeb + ("check = { http = '/', " + settings + " }"));
+    const SharedCheck check = RecordOf(result.config.services.at(0)).check;
+    return std::vector{check.interval_ms, check.rise, check.fall};
+  };
+  EXPECT_EQ(shared("interval = '30s', rise = 1, fall = 3"), (std::vector<uint32_t>{30'000, 1, 3}));
+  EXPECT_EQ(shared("interval = '500ms'"), (std::vector<uint32_t>{2'000, 2, 2}));
+}
+
 TEST(ServiceConfig, NamesEachMistake) {
   const std::string web = kWeb;
   const std::pair<std::string, const char*> mistakes[] = {
