@@ -10,6 +10,7 @@
 #include "gossip/base/check.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/secret_text.h"
+#include "store/sql/interrupt.h"
 
 namespace sotto::internal {
 namespace {
@@ -109,12 +110,14 @@ SqlReply TrimReply(SqlReply reply, size_t skipped, size_t count, std::string_vie
 }
 
 int PollUntil(int fd, int events, int wake_fd, SqlTime deadline) {
+  const InterruptibleSocket socket(fd);
   while (true) {
     std::array<pollfd, 2> entries{pollfd{fd, static_cast<short>(events), 0},
                                   pollfd{wake_fd, POLLIN, 0}};
     const auto left = std::min<int64_t>(LeftUntil(deadline).count(), 60'000);
     const int ready = poll(entries.data(), entries.size(), static_cast<int>(left));
     if (ready < 0 && errno == EINTR) continue;
+    if (socket.is_interrupted()) return 0;
     if (ready > 0) return entries[0].revents;
     if (ready < 0 || LeftUntil(deadline).count() == 0) return 0;
   }

@@ -115,7 +115,8 @@ SqlReply TrimReply(SqlReply reply, size_t skipped, size_t count, std::string_vie
 absl::Status WithPasswordDoubt(const absl::Status& status, const SecretBytes& password);
 
 // Waits until `fd` is ready for any of `events` (POLLIN, POLLOUT), `wake_fd` (-1: none) can be
-// read, or `deadline` is there. The events of `fd`; 0 otherwise.
+// read, `deadline` is there, or the thread is interrupted (interrupt.h). The events of `fd`; 0
+// otherwise.
 int PollUntil(int fd, int events, int wake_fd, SqlTime deadline);
 
 }  // namespace sotto::internal
