@@ -38,7 +38,6 @@ namespace {
 
 using internal::HostLookUp;
 using HostLookUpRef = std::shared_ptr<HostLookUp>;
-using LookUpKey = std::pair<std::string, IpVersions>;
 
 // An older answer could lead to a database server that has since been replaced.
 constexpr std::chrono::seconds kLateAnswerAgeMax{10};
@@ -48,7 +47,7 @@ constexpr std::chrono::milliseconds kPromptAnswer{500};
 struct LookUpTable {
   std::mutex mutex;
   std::condition_variable changed;
-  std::map<LookUpKey, HostLookUpRef> newest;  // pending, or succeeded late
+  std::map<std::string, HostLookUpRef> newest;  // pending, or succeeded late
 };
 
 // It is never destroyed, because a look-up may end while the process exits.
@@ -64,12 +63,12 @@ bool IsIpLiteral(const std::string& host) {
 }
 
 // The caller holds the table's mutex.
-void FinishLookUp(const LookUpKey& key, HostLookUp& look_up, HostAddresses result) {
+void FinishLookUp(const std::string& host, HostLookUp& look_up, HostAddresses result) {
   look_up.ended = LookUpClock::now();
   look_up.result = std::move(result);
   look_up.previous = nullptr;
   for (const std::function<void()>* listener : look_up.listeners) (*listener)();
-  if (!look_up.is_late || !look_up.result.ok()) LookUps().newest.erase(key);
+  if (!look_up.is_late || !look_up.result.ok()) LookUps().newest.erase(host);
   LookUps().changed.notify_all();
 }
 
@@ -86,22 +85,22 @@ absl::Status StartDetachedWithoutSignals(std::function<void()> work) {
 }
 
 // Returns the pending look-up of the name, or starts one. The caller holds the table's mutex.
-HostLookUpRef JoinLookUp(const LookUpKey& key) {
-  HostLookUpRef& newest = LookUps().newest[key];
+HostLookUpRef JoinLookUp(const std::string& host) {
+  HostLookUpRef& newest = LookUps().newest[host];
   if (newest != nullptr && !newest->ended) return newest;
   auto look_up = std::make_shared<HostLookUp>();
   look_up->previous = std::exchange(newest, look_up);
-  if (IsIpLiteral(key.first)) {
-    FinishLookUp(key, *look_up, std::vector{key.first});
+  if (IsIpLiteral(host)) {
+    FinishLookUp(host, *look_up, std::vector{host});
     return look_up;
   }
-  const absl::Status started = StartDetachedWithoutSignals([key, look_up] {
+  const absl::Status started = StartDetachedWithoutSignals([host, look_up] {
     NameThread("sotto-lookup");
-    HostAddresses result = ResolveHost(key.first, key.second);
+    HostAddresses result = ResolveHost(host);
     const std::lock_guard lock(LookUps().mutex);
-    FinishLookUp(key, *look_up, std::move(result));
+    FinishLookUp(host, *look_up, std::move(result));
   });
-  if (!started.ok()) FinishLookUp(key, *look_up, absl::UnavailableError(started.message()));
+  if (!started.ok()) FinishLookUp(host, *look_up, absl::UnavailableError(started.message()));
   return look_up;
 }
 
@@ -110,7 +109,7 @@ class LookUpWait {
  public:
   LookUpWait(const std::vector<std::string>& hosts, const LookUpLimits& limits)
       : limits_(limits), share_((std::max(limits.deadline, begun_) - begun_) / 2) {
-    for (const std::string& host : hosts) look_ups_.push_back(JoinLookUp({host, limits.versions}));
+    for (const std::string& host : hosts) look_ups_.push_back(JoinLookUp(host));
   }
 
   std::vector<HostAddresses> Run() {
@@ -170,10 +169,9 @@ class LookUpWait {
 
 }  // namespace
 
-HostAddresses ResolveHost(const std::string& host, IpVersions versions) {
+HostAddresses ResolveHost(const std::string& host) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = versions == IpVersions::kConfigured ? AI_ADDRCONFIG : 0;
   addrinfo* list = nullptr;
   if (const int error = getaddrinfo(host.c_str(), nullptr, &hints, &list); error != 0) {
     return absl::NotFoundError(gai_strerror(error));
@@ -213,7 +211,7 @@ std::vector<HostAddresses> LookUpHosts(const std::vector<std::string>& hosts,
 AsyncLookUp::AsyncLookUp(const std::string& host, std::function<void()> on_done)
     : on_done_(std::move(on_done)) {
   const std::lock_guard lock(LookUps().mutex);
-  look_up_ = JoinLookUp({host, IpVersions::kAll});
+  look_up_ = JoinLookUp(host);
   look_up_->listeners.push_back(&on_done_);
   if (look_up_->ended) on_done_();
 }

@@ -24,20 +24,14 @@ namespace sotto {
 // IP addresses as text, in the resolver's order, each once. An IP address resolves to itself.
 using HostAddresses = absl::StatusOr<std::vector<std::string>>;
 
-enum class IpVersions : uint8_t {
-  kAll,
-  kConfigured,  // those for which this host has an address
-};
-
 // Waits on the calling thread for as long as the resolver takes. It is for setup steps, which have
 // no deadline and no stop.
-HostAddresses ResolveHost(const std::string& host, IpVersions versions = IpVersions::kAll);
+HostAddresses ResolveHost(const std::string& host);
 
 // Empty after an error.
 std::vector<Endpoint> EndpointsOf(const HostAddresses& addresses, uint16_t port);
 
 struct LookUpLimits {
-  IpVersions versions = IpVersions::kAll;
   std::chrono::steady_clock::time_point deadline;
   // Added to the deadline if the previous look-up of a name succeeded late, or if `is_first`.
   std::chrono::steady_clock::duration extension{};

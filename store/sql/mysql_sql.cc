@@ -29,7 +29,10 @@
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
 #include "store/files/file_rules.h"
+#include "store/sql/connect_check.h"
+#include "store/sql/interrupt.h"
 #include "store/sql/libmariadb.h"
 #include "store/sql/server_list.h"
 #include "store/sql/sql_internal.h"
@@ -115,8 +118,8 @@ bool HasNumber(std::string_view text, int number) {
   return false;
 }
 
-absl::Status FromNoConnection(const std::string& where, const std::string& text) {
-  switch (ErrnoIn(text)) {
+absl::Status FromNoConnection(int error, const std::string& where, const std::string& text) {
+  switch (error) {
     case EACCES:
       return DbError(absl::StatusCode::kPermissionDenied, codes::kDbUnreadable, where, text);
     case ECONNREFUSED:
@@ -147,7 +150,7 @@ absl::Status FromTls(const std::string& where, const std::string& text) {
 // that no row above names.
 absl::Status FromNumber(unsigned number, const std::string& where, const std::string& text,
                         bool has_values) {
-  if (number == 2002 || number == 2003) return FromNoConnection(where, text);
+  if (number == 2002 || number == 2003) return FromNoConnection(ErrnoIn(text), where, text);
   if (number == 2026) return FromTls(where, text);
   // "Got error 28 … from storage engine", "… (Errcode: 28 …)".
   for (const unsigned of_disk : {1u, 3u, 14u, 1004u, 1005u, 1026u, 1030u, 1180u}) {
@@ -220,8 +223,8 @@ SqlValue MysqlValue(const MYSQL_FIELD& field, const char* data, size_t size) {
   }
 }
 
-// Shuts a socket down at a deadline, from another thread, unless it is destroyed first. Some
-// versions of libmariadb do the TLS handshake in blocking mode, even within a non-blocking call.
+// Shuts a socket down at a deadline or an interrupt, unless it is destroyed first. Some versions of
+// libmariadb do the TLS handshake in blocking mode, even within a non-blocking call.
 class SocketWatchdog {
  public:
   // The socket is duplicated, because libmariadb may close its descriptor at any time.
@@ -243,6 +246,7 @@ class SocketWatchdog {
 
  private:
   const Descriptor socket_;
+  const InterruptibleSocket interruptible_{socket_.get()};
   std::promise<void> done_;
   std::thread thread_;
 };
@@ -549,9 +553,9 @@ class MysqlDriver : public SqlDriver {
     return servers_.Connect(
         url_, deadline,
         [this](const ServerPlace& place, std::string_view attrs,
-               SqlTime until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
-          HandshakeDeadline handshake(url_, until);
-          SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectAndProbe(place, handshake));
+               const PlaceDeadlines& until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
+          HandshakeDeadline handshake(url_, until.login);
+          SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectAndProbe(place, until.tcp, handshake));
           if (attrs == "any") return connection;
           SOTTO_ASSIGN_OR_RETURN(const bool is_read_only, connection->IsReadOnly(handshake.get()));
           if (is_read_only) return internal::DbReadOnly(url_.display);
@@ -563,19 +567,36 @@ class MysqlDriver : public SqlDriver {
 
  private:
   absl::StatusOr<std::unique_ptr<SqlConnection>> ConnectAndProbe(
-      const ServerPlace& place, HandshakeDeadline& handshake) const {
-    SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectTo(place, handshake));
+      const ServerPlace& place, SqlTime tcp_deadline, HandshakeDeadline& handshake) const {
+    SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectTo(place, tcp_deadline, handshake));
     const absl::Status probed = connection->ProbeBatches(handshake.get());
     // A proxy may also refuse by closing the connection. The new one sends single statements.
-    if (ErrorCode(probed) == codes::kDbConnectionLost) return ConnectTo(place, handshake);
+    if (ErrorCode(probed) == codes::kDbConnectionLost) {
+      return ConnectTo(place, handshake.get(), handshake);
+    }
     SOTTO_RETURN_IF_ERROR(probed);
     handshake.OnProgress();
     return std::unique_ptr<SqlConnection>(std::move(connection));
   }
 
+  // connect_check.h has the reason.
+  absl::Status CheckCanConnect(const ServerPlace& place) const {
+    const std::optional<Endpoint> ip = ParseIp(place.address);
+    if (!ip && url_.socket.empty()) return absl::OkStatus();
+    const int error = ip ? ImmediateConnectError(Endpoint{ip->ip, place.port})
+                         : ImmediateConnectError(url_.socket);
+    if (error == 0) return absl::OkStatus();
+    return FromNoConnection(error, url_.display,
+                            absl::StrCat("cannot connect to ", ip ? place.address : url_.socket,
+                                         ": ", std::strerror(error)));
+  }
+
   absl::StatusOr<std::unique_ptr<MysqlConnection>> ConnectTo(const ServerPlace& place,
+                                                             SqlTime tcp_deadline,
                                                              HandshakeDeadline& handshake) const {
+    SOTTO_RETURN_IF_ERROR(CheckCanConnect(place));
     const SqlTime& deadline = handshake.get();
+    SqlTime wait_until = deadline;  // of the next wait
     MysqlHandle handle(lib_);
     SetOptions(handle.get(), place);
     std::string password(password_.view().begin(), password_.view().end());
@@ -584,11 +605,13 @@ class MysqlDriver : public SqlDriver {
     std::optional<bool> is_other_protocol;  // unset until the greeting
     const bool in_time = handle.Drive(
         [&] {
-          return lib_.mysql_real_connect_start(
+          const int waits_for = lib_.mysql_real_connect_start(
               &connected, handle.get(), host.get(), url_.user.c_str(), password.c_str(),
               url_.database.c_str(), place.port,
               url_.socket.empty() ? nullptr : url_.socket.c_str(),
               CLIENT_FOUND_ROWS | CLIENT_MULTI_STATEMENTS | CLIENT_MULTI_RESULTS);
+          if ((waits_for & MYSQL_WAIT_WRITE) != 0) wait_until = tcp_deadline;
+          return waits_for;
         },
         [&](int got) {
           host.ChangeToName();
@@ -603,11 +626,12 @@ class MysqlDriver : public SqlDriver {
             if (LeftUntil(deadline) == milliseconds(0)) return int{MYSQL_WAIT_READ};
             handshake.OnProgress();
           }
+          wait_until = deadline;
           std::optional<SocketWatchdog> watchdog;
           if (url_.tls) watchdog.emplace(socket, deadline);
           return lib_.mysql_real_connect_cont(&connected, handle.get(), got);
         },
-        deadline);
+        wait_until);
     WipeText(&password);
     if (is_other_protocol == true) {
       return internal::DbOtherProtocol(url_.display, "its greeting is not MySQL's");

@@ -492,8 +492,9 @@ class PostgresDriver : public SqlDriver {
 
   absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool, SqlTime deadline) override {
     return servers_.Connect(
-        url_, deadline, [this](const ServerPlace& place, std::string_view attrs, SqlTime until) {
-          return ConnectTo(place, attrs, until);
+        url_, deadline,
+        [this](const ServerPlace& place, std::string_view attrs, const PlaceDeadlines& until) {
+          return ConnectTo(place, attrs, until.login);
         });
   }
 

@@ -23,6 +23,8 @@ using Connection = absl::StatusOr<std::unique_ptr<SqlConnection>>;
 constexpr std::chrono::seconds kHandshakeExtensionMax{20};
 // A dead name server costs 5 s for each search domain.
 constexpr std::chrono::seconds kLookUpExtension{20};
+// The longest supported round trip fits, however many addresses a name has.
+constexpr std::chrono::milliseconds kTcpShareMin{750};
 
 thread_local LookUpLimits scoped_limits;
 thread_local std::optional<ServerPlace> scoped_place;
@@ -55,7 +57,7 @@ bool IsSameHost(const ServerPlace& one, const ServerPlace& other) {
 }
 
 // A MySQL server can delay its greeting for seconds, to look up the client's name. All addresses of
-// a MySQL host therefore use one share of the time, and the first may use all of it.
+// a MySQL host therefore use one share of the time, and one that has connected may use all of it.
 bool StartsShare(const StoreUrl& url, const std::vector<ServerPlace>& places, size_t i) {
   return i == 0 || url.dialect != SqlDialect::kMysql || !IsSameHost(places[i - 1], places[i]);
 }
@@ -64,6 +66,17 @@ size_t SharesFrom(const StoreUrl& url, const std::vector<ServerPlace>& places, s
   size_t shares = 0;
   for (size_t i = first; i < places.size(); ++i) shares += StartsShare(url, places, i) ? 1 : 0;
   return shares;
+}
+
+// The deadlines of place `i`, whose share ends at `end`.
+PlaceDeadlines DeadlinesOf(const StoreUrl& url, const std::vector<ServerPlace>& places, size_t i,
+                           SqlTime end) {
+  size_t sharers = 1;
+  while (i + sharers < places.size() && !StartsShare(url, places, i + sharers)) ++sharers;
+  const SqlTime now = Clock::now();
+  const SqlTime login =
+      url.connect_timeout.count() > 0 ? std::min(end, now + url.connect_timeout) : end;
+  return {std::min(login, std::max(Share(end, sharers), now + kTcpShareMin)), login};
 }
 
 }  // namespace
@@ -97,7 +110,6 @@ absl::StatusOr<std::vector<ServerPlace>> ServerPlacesOf(const StoreUrl& url, Sql
   std::vector<std::string> names;
   for (const StoreHost& host : url.hosts) names.push_back(host.name);
   LookUpLimits limits = scoped_limits;
-  limits.versions = IpVersions::kConfigured;
   limits.deadline = deadline;
   if (!url.is_deadline_strict) limits.extension = kLookUpExtension;
   const std::vector<HostAddresses> found = LookUpHosts(names, limits);
@@ -112,7 +124,7 @@ absl::StatusOr<std::vector<ServerPlace>> ServerPlacesOf(const StoreUrl& url, Sql
 
 Connection ServerList::Connect(const StoreUrl& url, SqlTime deadline,
                                const ConnectToPlace& connect) {
-  if (scoped_place) return connect(*scoped_place, "any", deadline);
+  if (scoped_place) return connect(*scoped_place, "any", {deadline, deadline});
   const SqlTime asked = Clock::now();
   SOTTO_ASSIGN_OR_RETURN(std::vector<ServerPlace> places, ServerPlacesOf(url, deadline));
   if (!url.is_deadline_strict) deadline += Clock::now() - asked;
@@ -132,10 +144,7 @@ Connection ServerList::Connect(const StoreUrl& url, SqlTime deadline,
       if (StartsShare(url, places, i)) {
         reserved = deadline - Share(deadline, SharesFrom(url, places, i) + wishes_after);
       }
-      SqlTime until = deadline - reserved;
-      if (url.connect_timeout.count() > 0) {
-        until = std::min(until, Clock::now() + url.connect_timeout);
-      }
+      const PlaceDeadlines until = DeadlinesOf(url, places, i, deadline - reserved);
       const SqlTime begun = Clock::now();
       Connection connection = connect(places[i], wishes[wish], until);
       if (connection.ok()) {
@@ -147,7 +156,7 @@ Connection ServerList::Connect(const StoreUrl& url, SqlTime deadline,
                                 absl::IsUnauthenticated(connection.status());
       if (!url.is_deadline_strict) {
         deadline +=
-            std::max(Clock::now() - (has_answered ? begun : until), Clock::duration::zero());
+            std::max(Clock::now() - (has_answered ? begun : until.login), Clock::duration::zero());
       }
       // A server often listens on only one of its host's addresses.
       const bool is_first_host = IsSameHost(places[i], places[0]);

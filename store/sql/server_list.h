@@ -4,7 +4,7 @@
 // choice, the first server that takes writes is taken, and where none does, the first that answers:
 // after a failover the list leads to the new primary. Each place has its share of the time that is
 // left, so that a silent one does not take that of those behind it. The addresses of a MySQL host
-// use one share together.
+// use one share together, and each gets a part of it for its TCP connection.
 // The time that a server spends on answering is not charged to the others.
 // Host names are resolved for each connection, as in gossip/base/host_lookup.h. Unless the
 // deadline is strict, that time is not charged either.
@@ -34,9 +34,14 @@ struct ServerPlace {
   friend bool operator==(const ServerPlace&, const ServerPlace&) = default;
 };
 
+struct PlaceDeadlines {
+  SqlTime tcp;  // for the TCP connection; with PostgreSQL, it equals `login`
+  SqlTime login;
+};
+
 // `attrs` as target_session_attrs: a server that does not have them is refused with DB_READ_ONLY.
 using ConnectToPlace = std::function<absl::StatusOr<std::unique_ptr<SqlConnection>>(
-    const ServerPlace&, std::string_view attrs, SqlTime deadline)>;
+    const ServerPlace&, std::string_view attrs, const PlaceDeadlines& until)>;
 
 // The deadline of one handshake. Each step extends it as in round_trip.h, because the distance to
 // the server is not known yet. connect_timeout and a strict deadline stay limits.

@@ -26,16 +26,16 @@ class Servers : public testing::Test {
   std::string Connect(const std::string& url) {
     const auto parsed = ParseStoreUrl(url);
     EXPECT_THAT(parsed, IsOk()) << url;
-    const auto made =
-        list_.Connect(*parsed, steady_clock::now() + seconds(8),
-                      [this](const ServerPlace& place, std::string_view attrs,
-                             SqlTime until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
-                        shares_.push_back(until - steady_clock::now());
-                        last_port_ = place.port;
-                        if (const absl::Status status = Answer(place, attrs); !status.ok())
-                          return status;
-                        return std::unique_ptr<SqlConnection>();
-                      });
+    const auto made = list_.Connect(
+        *parsed, steady_clock::now() + seconds(8),
+        [this](const ServerPlace& place, std::string_view attrs,
+               const PlaceDeadlines& until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
+          shares_.push_back(until.login - steady_clock::now());
+          deadlines_.push_back(until);
+          last_port_ = place.port;
+          if (const absl::Status status = Answer(place, attrs); !status.ok()) return status;
+          return std::unique_ptr<SqlConnection>();
+        });
     if (made.ok()) return absl::StrCat("taken ", last_port_);
     return ErrorCode(made.status()) + " " + std::string(made.status().message());
   }
@@ -57,6 +57,7 @@ class Servers : public testing::Test {
   uint16_t last_port_ = 0;
   std::map<uint16_t, Kind> kinds_;
   std::vector<SqlTime::duration> shares_;
+  std::vector<PlaceDeadlines> deadlines_;
 };
 
 constexpr char kTwo[] = "postgres://me@127.0.0.1:1,127.0.0.1:2/app?sslmode=disable";
@@ -128,6 +129,17 @@ TEST_F(Servers, TheAddressesOfAMysqlHostUseOneShare) {
   ASSERT_EQ(shares_.size(), 3u);
   EXPECT_GT(shares_[0], seconds(2));
   EXPECT_LT(shares_[1], seconds(3));
+}
+
+TEST_F(Servers, AMysqlAddressLeavesTimeForTheNextOneUntilItHasConnected) {
+  kinds_ = {{1, Kind::kGone}, {2, Kind::kGone}};
+  Connect("mysql://me@127.0.0.1:1,127.0.0.1:1/app");
+  ASSERT_EQ(deadlines_.size(), 2u);
+  EXPECT_GT(deadlines_[0].login - deadlines_[0].tcp, seconds(3));
+  EXPECT_EQ(deadlines_[1].tcp, deadlines_[1].login);
+  deadlines_.clear();
+  Connect("postgres://me@127.0.0.1:1,127.0.0.1:1/app?sslmode=disable");
+  EXPECT_EQ(deadlines_.at(0).tcp, deadlines_.at(0).login);
 }
 
 }  // namespace
