@@ -28,6 +28,7 @@
 #include "gossip/agent/keys/database/store_probe.h"
 #include "gossip/agent/keys/exchange/join_secrets.h"
 #include "gossip/agent/keys/key_startup.h"
+#include "gossip/agent/lease/boot_clock.h"
 #include "gossip/agent/paused_loop_internal.h"
 #include "gossip/agent/settings.h"
 #include "gossip/agent/ticker_internal.h"
@@ -191,7 +192,8 @@ absl::Status MakeLeases(AgentParts& parts) {
     };
     lease_options.rows =
         std::make_shared<LeaseRows>(std::move(own), config.node.cluster, check_owner);
-    lease_options.servers = std::make_shared<ServerWatch>(config.store.url, StoreOptionsOf(config));
+    lease_options.servers =
+        std::make_shared<ServerWatch>(config.store.url, StoreOptionsOf(config), BootNow);
   }
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   return absl::OkStatus();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -10,18 +11,23 @@
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
+#include "store/sql/interrupt.h"
 #include "store/tables/lease_rows.h"
 
 namespace sotto {
 namespace {
 
-constexpr std::chrono::seconds kServerAnswerTime{2};
-// It is below the shortest TTL, which a node waits before its first grant on a promoted server.
-constexpr std::chrono::seconds kServerAnswerLifetime{1};
-constexpr std::chrono::seconds kSilentServerRetry{4};
-constexpr std::chrono::seconds kRejectingServerRetryMax = std::chrono::hours(1);
+constexpr Duration kServerAnswerTime = Duration::Seconds(2);
+// Any grant may use an answer for this long after its arrival, so a slow standby blocks no lock.
+constexpr Duration kServerAnswerGrace = Duration::Seconds(1);
+constexpr Duration kSilentServerRetry = Duration::Seconds(4);
+constexpr Duration kRejectingServerRetryMax = Duration::Hours(1);
 // A name or a proxy can move to another server, while an open connection stays with the old one.
-constexpr std::chrono::seconds kServerReconnectInterval{30};
+constexpr Duration kServerReconnectInterval = Duration::Seconds(30);
+
+SqlTime ServerAnswerDeadline() {
+  return SqlTime::clock::now() + std::chrono::milliseconds(kServerAnswerTime.millis());
+}
 
 bool MayNameSeveralServers(const StoreUrl& url) {
   return url.hosts.size() > 1 || (url.hosts.size() == 1 && !ParseIp(url.hosts.front().name));
@@ -68,27 +74,48 @@ std::vector<ServerPlace> WithUnresolvedPlaces(std::vector<ServerPlace> found,
 struct ServerWatch::Server {
   enum class Answer : uint8_t { kNone, kSilent, kReadOnly, kOwn, kOtherWritable };
 
-  bool IsAwaited() const { return is_asked && answer != Answer::kSilent && answer != Answer::kOwn; }
+  bool IsDue(Instant now) const {
+    return !asked_at && now >= next_question && now >= answered_at + kServerAnswerGrace;
+  }
+  // Whether a grant needs a recent answer of this server.
+  bool IsAwaited(Instant now) const {
+    if (answer == Answer::kSilent || answer == Answer::kOwn) return false;
+    return asked_at ? now < *asked_at + kServerAnswerTime : now >= next_question;
+  }
+  Duration AnswerAge(Instant now) const {
+    if (!IsAwaited(now)) return {};
+    if (answer == Answer::kNone) return Duration::Max();
+    return now < answered_at + kServerAnswerGrace ? Duration() : now - answer_sent_at;
+  }
+  void SetAnswer(Answer next, Instant now) {
+    answer = next;
+    answer_sent_at = sent_at;
+    answered_at = now;
+  }
 
   ServerPlace place;
   std::string own_epoch;
-  // The watch's mutex guards these six.
+  // The watch's mutex guards these eight.
   Answer answer = Answer::kNone;
-  std::string identity{};  // with kOwn
-  bool is_asked = false;
-  bool has_failed = false;  // the last question got no answer
-  SqlTime next_question{};
-  std::chrono::seconds retry = kSilentServerRetry;
+  Instant answer_sent_at{};  // of its question
+  Instant answered_at{};
+  std::string identity{};             // with kOwn
+  std::optional<Instant> asked_at{};  // set while a question runs
+  bool has_failed = false;            // the last question got no answer
+  Instant next_question{};
+  Duration retry = kSilentServerRetry;
   // These belong to the running question.
   std::shared_ptr<Database> database{};
   std::unique_ptr<SqlConnection> connection{};
-  SqlTime reconnect_at{};
+  Instant reconnect_at{};
+  Instant sent_at{};  // of the last statement
 };
 
-ServerWatch::ServerWatch(std::string url, StoreOptions options)
+ServerWatch::ServerWatch(std::string url, StoreOptions options, std::function<Instant()> now)
     : url_text_(std::move(url)),
       url_(ParseStoreUrl(url_text_).value_or(StoreUrl())),
-      options_(std::move(options)) {}
+      options_(std::move(options)),
+      now_(std::move(now)) {}
 
 ServerWatch::~ServerWatch() { Stop(); }
 
@@ -98,17 +125,30 @@ void ServerWatch::SetEpoch(const std::string& epoch) {
   epoch_ = epoch;
   servers_.clear();
   has_servers_ = false;
-  StartRound();
+  StartQuestions();
 }
 
 void ServerWatch::Refresh() {
   const MutexLock lock(mutex_);
-  if (!epoch_.empty() && SqlTime::clock::now() >= round_end_ + kServerAnswerLifetime) StartRound();
+  if (!epoch_.empty()) StartQuestions();
 }
 
 bool ServerWatch::IsPending() const {
   const MutexLock lock(mutex_);
-  return (is_looking_up_ && !has_servers_) || IsRoundOpen();
+  const auto is_pending = [now = now_()](const std::shared_ptr<Server>& server) {
+    return server->asked_at && server->IsAwaited(now);
+  };
+  return (is_looking_up_ && !has_servers_) || std::ranges::any_of(servers_, is_pending);
+}
+
+Duration ServerWatch::AnswerAge() const {
+  const MutexLock lock(mutex_);
+  if (is_looking_up_ && !has_servers_) return Duration::Max();
+  Duration age;
+  for (const std::shared_ptr<Server>& server : servers_) {
+    age = std::max(age, server->AnswerAge(now_()));
+  }
+  return age;
 }
 
 std::vector<std::string> ServerWatch::ListConflicting() const {
@@ -138,43 +178,36 @@ void ServerWatch::Stop() {
   threads_.Join();
 }
 
-bool ServerWatch::IsRoundOpen() const { return SqlTime::clock::now() < round_end_; }
-
-// If the system grants no thread, the next round tries again.
-void ServerWatch::StartRound() {
-  const SqlTime now = SqlTime::clock::now();
-  round_end_ = now + kServerAnswerTime;
-  if (!is_looking_up_ && (!has_servers_ || now >= next_look_up_)) {
+// If the system grants no thread, a later call tries again.
+void ServerWatch::StartQuestions() {
+  if (!is_looking_up_ && (!has_servers_ || now_() >= next_look_up_)) {
     is_looking_up_ = threads_.Post([this] { LookUp(); });
   }
   AskDueServers();
 }
 
 void ServerWatch::AskDueServers() {
+  const Instant now = now_();
   for (const std::shared_ptr<Server>& server : servers_) {
-    if (server->is_asked || SqlTime::clock::now() < server->next_question) continue;
-    server->is_asked = threads_.Post([this, server] { Ask(*server); });
-  }
-  EndRoundIfAnswered();
-}
-
-void ServerWatch::EndRoundIfAnswered() {
-  if (IsRoundOpen() && std::ranges::none_of(servers_, &Server::IsAwaited)) {
-    round_end_ = SqlTime::clock::now();
+    if (!server->IsDue(now)) continue;
+    if (threads_.Post([this, server] { Ask(*server); })) {
+      server->asked_at = now;
+    } else {
+      server->next_question = now + kServerAnswerGrace;
+    }
   }
 }
 
 void ServerWatch::LookUp() {
   const LookUpScope scope(/*is_first=*/false, stop_.get_token());
   const absl::StatusOr<std::vector<ServerPlace>> found =
-      ServerPlacesOf(url_, SqlTime::clock::now() + kServerAnswerTime);
+      ServerPlacesOf(url_, ServerAnswerDeadline());
   {
     const MutexLock lock(mutex_);
     is_looking_up_ = false;
     if (epoch_.empty()) return;
-    const SqlTime now = SqlTime::clock::now();
     const bool has_all = found.ok() && HasEveryHost(url_, *found);
-    next_look_up_ = now + (has_all ? kServerReconnectInterval : kSilentServerRetry);
+    next_look_up_ = now_() + (has_all ? kServerReconnectInterval : kSilentServerRetry);
     if (found.ok()) {
       places_ = IsOneServer(url_, *found) ? std::vector<ServerPlace>()
                                           : WithUnresolvedPlaces(*found, places_);
@@ -185,7 +218,7 @@ void ServerWatch::LookUp() {
       servers_.push_back(old != known.end() ? *old
                                             : std::make_shared<Server>(Server{place, epoch_}));
     }
-    if (!std::exchange(has_servers_, true)) round_end_ = now + kServerAnswerTime;
+    has_servers_ = true;
     AskDueServers();
   }
   on_answer_();
@@ -193,6 +226,8 @@ void ServerWatch::LookUp() {
 
 void ServerWatch::Ask(Server& server) {
   using Answer = Server::Answer;
+  const SqlInterruptScope interrupt(stop_.get_token());
+  if (server.connection != nullptr && now_() >= server.reconnect_at) AskBeforeReconnecting(server);
   const absl::StatusOr<std::string> identity = ReadIdentity(server);
   const Answer answer = !identity.ok()                                 ? Answer::kSilent
                         : identity->empty()                            ? Answer::kReadOnly
@@ -207,27 +242,43 @@ void ServerWatch::Ask(Server& server) {
     const bool was_writable =
         server.answer == Answer::kOtherWritable || server.answer == Answer::kOwn;
     const bool stays_writable = was_writable && server.has_failed && !had_failed;
-    if (!stays_writable) server.answer = answer;
-    server.is_asked = false;
-    const SqlTime now = SqlTime::clock::now();
+    const Instant now = now_();
+    if (!stays_writable) server.SetAnswer(answer, now);
+    server.asked_at.reset();
     server.retry = IsLoginOrCertificateRejected(identity.status())
-                       ? std::min(2 * server.retry, kRejectingServerRetryMax)
+                       ? std::min(server.retry * 2, kRejectingServerRetryMax)
                        : kSilentServerRetry;
     if (answer == Answer::kSilent) server.next_question = now + server.retry;
     if (answer == Answer::kOwn) {
       server.identity = *identity;
       server.next_question = now + kServerReconnectInterval;
     }
-    EndRoundIfAnswered();
   }
   on_answer_();
 }
 
+// A far server's handshake takes seconds, and the last answer must not expire meanwhile.
+void ServerWatch::AskBeforeReconnecting(Server& server) {
+  const absl::StatusOr<std::string> identity = ReadOverConnection(server);
+  server.connection.reset();
+  if (!identity.ok() || !identity->empty()) return;
+  {
+    const MutexLock lock(mutex_);
+    server.SetAnswer(Server::Answer::kReadOnly, now_());
+    server.asked_at = server.answered_at;
+  }
+  on_answer_();
+}
+
+absl::StatusOr<std::string> ServerWatch::ReadOverConnection(Server& server) const {
+  server.sent_at = now_();
+  return ReadWritableServer(*server.connection, ServerAnswerDeadline());
+}
+
 absl::StatusOr<std::string> ServerWatch::ReadIdentity(Server& server) const {
-  const SqlTime begun = SqlTime::clock::now();
-  if (server.connection != nullptr && begun < server.reconnect_at) {
-    absl::StatusOr<std::string> identity =
-        ReadWritableServer(*server.connection, begun + kServerAnswerTime);
+  const Instant begun = now_();
+  if (server.connection != nullptr) {
+    absl::StatusOr<std::string> identity = ReadOverConnection(server);
     // A server that has restarted or ended the session may be writable by now.
     if (identity.ok() || absl::IsDeadlineExceeded(identity.status())) return identity;
   }
@@ -236,9 +287,9 @@ absl::StatusOr<std::string> ServerWatch::ReadIdentity(Server& server) const {
     SOTTO_ASSIGN_OR_RETURN(server.database, OpenDatabase(url_text_, options_));
   }
   const OnePlaceScope scope(server.place);
-  SOTTO_ASSIGN_OR_RETURN(server.connection, server.database->Connect(begun + kServerAnswerTime));
+  SOTTO_ASSIGN_OR_RETURN(server.connection, server.database->Connect(ServerAnswerDeadline()));
   server.reconnect_at = begun + kServerReconnectInterval;
-  return ReadWritableServer(*server.connection, SqlTime::clock::now() + kServerAnswerTime);
+  return ReadOverConnection(server);
 }
 
 }  // namespace sotto

@@ -1,12 +1,12 @@
 // Looks for a second writable server among those of a store's URL (decision 0072).
 //
 // Each address of a host counts as a server, and a server's start time identifies it. All servers
-// are asked at once, in rounds, on this object's own threads. A round does not wait for a server
-// that failed to answer in the previous one. Only a read-only server keeps a connection open.
+// are asked at once, on this object's own threads. Nobody waits for a server that failed to answer
+// its previous question. Only a read-only server keeps a connection open.
 // A URL with one server causes no connection. A name with one address per IP version is one server.
 //
-// Threads: safe. Only Stop blocks, for up to a few seconds. Errors: none. A server that does not
-// answer counts as not writable. If it was writable, that takes two failures in a row.
+// Threads: safe. Stop interrupts the questions. Errors: none. A server that does not answer counts
+// as not writable. If it was writable, that takes two failures in a row.
 #ifndef SOTTO_STORE_TABLES_SERVER_WATCH_H_
 #define SOTTO_STORE_TABLES_SERVER_WATCH_H_
 
@@ -20,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "gossip/base/mutex.h"
 #include "gossip/base/worker_pool.h"
+#include "sotto/time.h"
 #include "store/open_store.h"
 #include "store/sql/server_list.h"
 
@@ -32,17 +33,20 @@ std::vector<ServerPlace> WithUnresolvedPlaces(std::vector<ServerPlace> found,
 
 class ServerWatch {
  public:
-  // `url` is a valid URL of a server.
-  ServerWatch(std::string url, StoreOptions options);
+  // `url` is a valid URL of a server. `now` is the clock of leases.
+  ServerWatch(std::string url, StoreOptions options, std::function<Instant()> now);
   ~ServerWatch();
 
   // Sets the epoch (lease_rows.h) of the server that this node uses. A new one discards all
-  // answers, and starts a round.
+  // answers, and asks again.
   void SetEpoch(const std::string& epoch);
-  // Starts a round, unless the last one ended within the last second.
+  // Asks the servers that have not answered within the last second.
   void Refresh();
-  // Whether a round still waits for an answer. A server gets 2 s for that.
+  // Whether a question is worth waiting for. A server gets 2 s for its answer.
   bool IsPending() const;
+  // The time since the question of the oldest answer was sent, or Duration::Max() before a first
+  // answer. It ignores an answer of the last second, and a server that nobody waits for.
+  Duration AnswerAge() const;
   // The writable servers as "host:port", if one of them is not this node's. Otherwise empty.
   std::vector<std::string> ListConflicting() const;
   // `on_answer` runs on any thread, whenever IsPending may have changed. Set it before SetEpoch.
@@ -56,18 +60,19 @@ class ServerWatch {
   struct Server;
   static constexpr size_t kThreadsMax = 16;
 
-  void StartRound() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void StartQuestions() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void AskDueServers() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void EndRoundIfAnswered() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  bool IsRoundOpen() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // These run on `threads_`.
   void LookUp();
   void Ask(Server& server);
+  void AskBeforeReconnecting(Server& server);
+  absl::StatusOr<std::string> ReadOverConnection(Server& server) const;
   absl::StatusOr<std::string> ReadIdentity(Server& server) const;
 
   const std::string url_text_;
   const StoreUrl url_;
   const StoreOptions options_;
+  const std::function<Instant()> now_;
   std::function<void()> on_answer_ = [] {};
   std::stop_source stop_;
 
@@ -77,8 +82,7 @@ class ServerWatch {
   std::vector<std::shared_ptr<Server>> servers_ ABSL_GUARDED_BY(mutex_);
   bool has_servers_ ABSL_GUARDED_BY(mutex_) = false;  // a look-up has ended in this epoch
   bool is_looking_up_ ABSL_GUARDED_BY(mutex_) = false;
-  SqlTime next_look_up_ ABSL_GUARDED_BY(mutex_);
-  SqlTime round_end_ ABSL_GUARDED_BY(mutex_);  // its deadline, or the time of its last answer
+  Instant next_look_up_ ABSL_GUARDED_BY(mutex_);
   WorkerPool threads_{"sotto-db-watch", kThreadsMax};
 };
 

@@ -6,6 +6,7 @@ SOTTO_LONG=1 adds PgBouncer, the remaining disturbances, and several rounds of e
 
 import concurrent.futures
 import contextlib
+import itertools
 import os
 import pathlib
 import random
@@ -391,6 +392,43 @@ class SeveralServersTest(unittest.TestCase):
             self.assertEqual(replicas.call(host, "leases")["state"], "ok")
         self.assertEqual(self.lock(1, "kept").returncode, 75)
         self.assertIsNone(holder.poll())
+
+    def test_only_a_short_ttl_makes_a_grant_ask_the_standby(self):
+        self.replicas.deploy(0)
+        self.add_standby()
+        self.deploy(0, self.PRIMARY, self.STANDBY)
+        self.trial.must_acquire([0], "first", 10)
+
+        def questions_for_six_grants(ttl_s):
+            before, began = self.standby_relay.requests, time.monotonic()
+            for number in range(6):
+                time.sleep(1.2)
+                self.trial.must_acquire([0], f"job-{ttl_s}-{number}", ttl_s)
+            return self.standby_relay.requests - before, (time.monotonic() - began) // 5 + 1
+
+        questions, scans = questions_for_six_grants(10)
+        self.assertLessEqual(questions, scans)
+        self.assertGreaterEqual(questions_for_six_grants(2)[0], 5)
+
+    def test_a_promotion_beside_the_running_primary_gives_no_lock_two_holders(self):
+        self.replicas.deploy(0)
+        standby = self.add_standby()
+        self.deploy(0, self.PRIMARY, self.STANDBY)
+        self.trial.must_acquire([0], "first", 10)
+        standby.set_read_only(False)
+        promoted = time.monotonic()
+        self.deploy(1, self.STANDBY, self.PRIMARY)
+        for number in itertools.takewhile(lambda _: time.monotonic() < promoted + 15,
+                                          itertools.count()):
+            asked = time.monotonic()
+            if self.trial.acquire(0, f"job-{number}", 10):
+                self.assertLess(asked, promoted + 8, "the standby's answer has expired")
+            self.assertIsNone(self.trial.acquire(1, f"job-{number}", 10))
+            time.sleep(0.3)
+        self.wait_for_conflict(0)
+        self.replicas.server.set_read_only(True)
+        self.trial.must_acquire([1], "job-0", 10)
+        self.assertEqual(self.trial.violations(), [])
 
     def test_one_timeout_does_not_hide_a_writable_server_but_its_end_does(self):
         self.replicas.deploy(0)

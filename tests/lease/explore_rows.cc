@@ -117,6 +117,15 @@ struct Client {
   Instant next_call;
 };
 
+// What a host knows of the other server, as in store/tables/server_watch.cc.
+struct ServerAnswer {
+  std::string epoch;              // of the host's own server
+  std::optional<Instant> sent{};  // the time of its question
+  Instant arrived{};
+  bool is_split = false;
+  bool is_asking = false;
+};
+
 struct SimHost {
   int64_t rate = 1000;  // of its clock, in thousandths
   std::unique_ptr<RowMachine> machine;
@@ -124,6 +133,7 @@ struct SimHost {
   uint64_t timer = 0;
   Instant paused_until, cut_off_until;
   bool uses_old_primary = false;  // while that is writable
+  ServerAnswer answer;
   std::vector<Client> clients;
 };
 
@@ -269,6 +279,7 @@ class RowWorld {
     self.machine = std::make_unique<RowMachine>("h" + std::to_string(host),
                                                 host == 0 ? voter_token_ : 0, rng_.Next());
     ++self.boot;
+    self.answer = {};
     if (self.clients.empty()) {
       self.clients = {{"a", host % 2 == 0}, {"b", host % 2 == 1}, {.takes_jobs = true}};
     }
@@ -378,12 +389,17 @@ class RowWorld {
   // A request can arrive long after its sender has given up, and a reply can be lost.
   void Send(int host, const RowRequest& request) {
     if (++requests_ > kRequestsMax) violation_ = "too many statements";
+    if (const auto* read = std::get_if<RowRead>(&request)) {
+      if (read->is_scan || AnswerAge(host) > read->server_answer_age_max) AskOtherServer(host);
+    }
     const auto is_answered = std::make_shared<bool>(false);
     const uint64_t boot = hosts_[host].boot;
     const auto answer = [=, this](Duration delay, const RowReply& reply) {
       if (hosts_[host].boot != boot) return;
-      OnHost(host, delay, [is_answered, reply](RowMachine& machine) {
-        if (!std::exchange(*is_answered, true)) machine.OnReply(reply);
+      OnHost(host, delay, [=, this](RowMachine& machine) {
+        if (std::exchange(*is_answered, true)) return;
+        machine.OnReply(WithOtherServer(host, reply));
+        if (!hosts_[host].answer.is_asking) machine.OnServersAnswered();
       });
     };
     const bool is_lost = IsFaulty() && rng_.Chance(1, 80);
@@ -417,9 +433,42 @@ class RowWorld {
     }
     const RowRead& read = std::get<RowRead>(request);
     RowReply reply{.snapshot = server.Read(read, DatabaseMs())};
-    if (is_split && database_.ignored != "servers") reply.snapshot.conflicting_servers = {"a", "b"};
     reply.snapshot.may_have_voters = now_ < voters_stop_;
     if (read.checks_members) reply.snapshot.awaited.emplace(now_ < voters_stop_ ? 1 : 0, "voter");
+    return reply;
+  }
+
+  // ---- the other server ----
+  Duration AnswerAge(int host) const {
+    const ServerAnswer& answer = hosts_[host].answer;
+    if (!answer.sent) return Duration::Max();
+    return now_ < answer.arrived + Ms(1'000) ? Duration() : now_ - *answer.sent;
+  }
+
+  void AskOtherServer(int host) {
+    ServerAnswer& answer = hosts_[host].answer;
+    if (AnswerAge(host) == Duration() || std::exchange(answer.is_asking, true)) return;
+    const ServerAnswer next{.epoch = answer.epoch, .sent = now_, .is_split = now_ < split_until_};
+    const Duration delay = rng_.Between(Ms(1), IsFaulty() ? Ms(1'900) : Ms(8));
+    OnHost(host, delay, [=, this, &answer](RowMachine& machine) {
+      if (answer.epoch != next.epoch) return;
+      answer = next;
+      answer.arrived = now_;
+      machine.OnServersAnswered();
+    });
+  }
+
+  RowReply WithOtherServer(int host, RowReply reply) {
+    ServerAnswer& answer = hosts_[host].answer;
+    RowSnapshot& snapshot = reply.snapshot;
+    if (snapshot.epoch.empty()) return reply;
+    if (snapshot.epoch != answer.epoch) {
+      answer = {.epoch = snapshot.epoch};
+      AskOtherServer(host);
+    }
+    snapshot.server_answer_age = AnswerAge(host);
+    if (answer.is_split && database_.ignored != "servers")
+      snapshot.conflicting_servers = {"a", "b"};
     return reply;
   }
 

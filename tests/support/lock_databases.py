@@ -52,8 +52,10 @@ class Relay:
         self.directory, self.target = directory, target
         self.mode = "pass"  # or "refuse", "stall" (delivers later), "lose replies" (to writes)
         self.drop_next = b""  # a pattern; the next request that matches never gets an answer
+        self.delay_s = 0.0  # of each reply
         self.is_client_waiting = False  # for the answer to that request
         self.accepted = 0  # connections so far
+        self.requests = 0  # likewise
         self._open: set[socket.socket] = set()
         listener = socket.socket(socket.AF_UNIX)
         listener.bind(str(directory / SOCKET))
@@ -95,9 +97,11 @@ class Relay:
                 self.is_client_waiting = False
                 return
             request = data if source is client else request
+            self.requests += source is client
             is_write = b"UPDATE" in request or b"INSERT" in request
             if not data or (source is server and is_write and self.mode == "lose replies"):
                 return
+            time.sleep(self.delay_s if source is server else 0)
             (server if source is client else client).sendall(data)
 
     def disconnect(self, mode: str = "pass") -> None:

@@ -169,7 +169,7 @@ class DatabaseLeases final : public LeaseEngine {
     if (snapshot.epoch.empty()) return;
     servers_->SetEpoch(snapshot.epoch);
     // In this order, an answer that arrives between the two calls is not missed.
-    snapshot.awaits_servers = servers_->IsPending();
+    snapshot.server_answer_age = servers_->AnswerAge();
     snapshot.conflicting_servers = servers_->ListConflicting();
   }
 
@@ -192,7 +192,9 @@ class DatabaseLeases final : public LeaseEngine {
       servers_->Disconnect();
       return DeliverFailure("this node was evicted", "");
     }
-    if (std::holds_alternative<lease::RowRead>(request)) servers_->Refresh();
+    if (const auto* read = std::get_if<lease::RowRead>(&request)) {
+      if (read->is_scan || servers_->AnswerAge() > read->server_answer_age_max) servers_->Refresh();
+    }
     const bool is_posted = thread_.Post([this, request] {
       lease::RowReply reply;
       const absl::Status status = Execute(request, reply);

@@ -203,6 +203,9 @@ std::optional<RowRequest> RowMachine::NextRequest() {
     if (session.write || IsForbidden(session) || IsYielding(session)) continue;
     readers.push_back(id);
     read.names.push_back(session.grant.name);
+    if (session.goal != Goal::kAcquire) continue;
+    read.server_answer_age_max =
+        std::min(read.server_answer_age_max, ServerAnswerLifetime(session.grant.ttl));
   }
   hints_.OnReadSent(read.names, now_);
   read.checks_members = read.is_scan && !observer_.is_open();
@@ -326,7 +329,7 @@ void RowMachine::OnWaiterRead(Session& session, Instant asked) {
   }
   if (session.misses >= kRowMissesMax) return RefuseAfterMisses(session, row);
   // The answers take a moment, so even a caller that does not wait gets no refusal.
-  if (observer_.last().awaits_servers) {
+  if (observer_.last().server_answer_age > ServerAnswerLifetime(grant.ttl)) {
     session.awaits_servers = true;
     session.refusal.reset();
     session.due = next_poll_;

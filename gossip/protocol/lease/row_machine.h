@@ -54,7 +54,7 @@ class RowMachine {
   void set_own_rule(std::optional<GroupRule> rule) { own_rule_ = std::move(rule); }
   // The time must have been read after the reply arrived.
   void OnReply(RowReply reply);
-  // The answers that a snapshot's `awaits_servers` referred to have arrived.
+  // No question to the URL's other servers is open, so a grant that waited for them can read again.
   void OnServersAnswered();
   void OnHint(const RowHint& hint);
   Output Run();

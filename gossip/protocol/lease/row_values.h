@@ -4,6 +4,7 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_VALUES_H_
 #define SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_VALUES_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -19,6 +20,12 @@ namespace sotto::lease {
 inline constexpr Duration kFreeRowLifetime = Duration::Hours(24);
 // Each node reads the server row and all held rows this often.
 inline constexpr Duration kRowScanInterval = Duration::Seconds(5);
+
+// How old a standby's answer may be at a grant. A node on a promoted standby waits one TTL before
+// its first grant, and the margin leaves time for this node's write.
+constexpr Duration ServerAnswerLifetime(Duration ttl) {
+  return std::max(ttl - Duration::Seconds(2), Duration());
+}
 
 struct Row {
   enum class Type : uint8_t {
@@ -42,6 +49,8 @@ struct RowRead {
   std::vector<std::string> names{};
   bool is_scan = false;         // also all held rows, and the free ones that are due for deletion
   bool checks_members = false;  // fill in RowSnapshot::awaited
+  // Ask the URL's other servers again if their answers are older. A scan always asks them.
+  Duration server_answer_age_max = Duration::Max();
 };
 
 // One conditional statement. It applies only on a writable server, to this cluster's rows, and
@@ -78,7 +87,7 @@ struct RowSnapshot {
   bool lacks_key = false;        // the table has no primary key, so it could get a row twice
   // The URL's writable servers, if one of them is not this server. Otherwise empty.
   std::vector<std::string> conflicting_servers{};
-  bool awaits_servers = false;  // the other servers' answers are still due
+  Duration server_answer_age{};  // of the oldest answer that `conflicting_servers` relies on
 };
 
 struct RowReply {
