@@ -3,7 +3,7 @@
 all_parts=(default extended packaging lint tooling)
 all_parts+=(packages includes optimised asan tsan simulation fuzz)
 all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
-all_parts+=(databases sites soak renewal previous mutations boringssl)
+all_parts+=(databases sites soak renewal previous everyday mutations boringssl)
 
 # The set of tools/setup that a part needs.
 packages_of() {
@@ -124,6 +124,11 @@ check_previous() {
   build "build the programs" //cmd/sotto //cmd/sottod &&
     step "the previous release's tests on today's programs" 10800 \
       tests/compatibility/previous_release.py
+}
+
+check_everyday() {
+  build "build the programs" //cmd/sotto //cmd/sottod &&
+    step "an ordinary day, beside the previous release" 5400 tools/bench/everyday
 }
 
 # In a unity build, a source sees the headers of its neighbours. With clang, a test also sees the

@@ -102,7 +102,7 @@ jobs:
       matrix:
         part: [asan, tsan, fuzz, simulation, leases, includes, optimised, packages, autoscaling,
                portable, kubernetes, embedding, toolchains, debian13, consul, robustness,
-               databases, sites, soak, renewal, previous, mutations, boringssl]
+               databases, sites, soak, renewal, previous, everyday, mutations, boringssl]
     steps:
       - *install-git
       - *checkout

@@ -1,0 +1,6 @@
+"""The modules of tools/bench/everyday. They use the fixtures of the tests."""
+
+import os
+import sys
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../../tests/support"))
