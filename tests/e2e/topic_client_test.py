@@ -8,6 +8,7 @@ import multiprocessing
 import os
 import pathlib
 import pickle
+import re
 import signal
 import socket
 import subprocess
@@ -245,10 +246,12 @@ class ScriptedDaemon(unittest.TestCase):
         self.listener.listen(128)
 
     def answer(self, payload, reply):
-        """It refuses to watch the publisher."""
+        """It refuses watches and batches of several topics, so each topic gets a request."""
         while True:
             with self.listener.accept()[0] as connection:
-                if not (request := connection.recv(4096)).startswith(b"POST /v1/publishers"):
+                request = connection.recv(4096)
+                is_mixed = re.search(rb"\r\n\r\n\w+ \d", request)
+                if not request.startswith(b"POST /v1/publishers") and not is_mixed:
                     self.assertEqual(request.split()[-1], payload)
                     return connection.sendall(reply)
                 connection.sendall(response(403, "API_FORBIDDEN"))

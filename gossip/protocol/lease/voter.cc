@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gossip/protocol/lease/token_clock.h"
 #include "gossip/protocol/nearly_full.h"
 #include "gossip/protocol/reply_wait.h"
 

@@ -129,7 +129,7 @@ std::string HandledEvents::Encode(const std::vector<HandlerQueue>& queues) const
   }
   EncodeQueues(queues, &record);
 
-  // The lines list the events that must not run. 0.9.0 reads only them, and a backup has only them.
+  // The lines list the events that must not run. A backup has only them.
   std::set<std::string_view> unstarted;
   for (const handled::WaitingEvent& waiting : record.waiting()) {
     if (!waiting.has_started()) unstarted.insert(waiting.id());
