@@ -551,6 +551,10 @@ absl::Status NodeInternals::SetVipCandidates(const StateEntries& candidates) {
   return impl_->state_writer().SetVipCandidates(candidates);
 }
 
+void NodeInternals::SetDocumentListener(std::function<void()> listener) {
+  impl_->Run([&](NodeParts& parts) { parts.state.set_document_listener(std::move(listener)); });
+}
+
 void NodeInternals::SetStale(StaleSet stale) {
   impl_->Run([&](NodeParts& parts) { parts.state.SetStale(std::move(stale)); });
 }

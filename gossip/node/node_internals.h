@@ -72,6 +72,9 @@ class NodeInternals {
   absl::Status SetVipCandidates(const StateEntries& candidates);
   // The results of probing the instances of lost members. They affect only this node's State().
   void SetStale(StaleSet stale);
+  // `listener` runs under the node's lock after any member's document has changed, so it must only
+  // wake its owner. Unlike a watcher, it waits for no callback of the application. Null removes it.
+  void SetDocumentListener(std::function<void()> listener);
 
   // The counterpart of `on_lease_datagram`. Best effort.
   void SendLeaseDatagram(std::string_view member, std::string payload);

@@ -33,8 +33,10 @@ void EncodeStoredInstance(const StoredInstance& stored, lists::Instance* out) {
     label->set_value(value);
   }
   for (const std::string& tag : service.tags) out->add_tags(tag);
-  out->set_check(EncodeSharedCheck(service.check));
   const SharedCheck defaults;
+  // COMPAT(0.10.0): it would serve an instance with an unknown check while its port is open.
+  const bool is_unknown = service.check.kind == SharedCheck::Kind::kUnknown;
+  out->set_check(EncodeSharedCheck(is_unknown ? defaults : service.check));
   if (service.check.interval_ms != defaults.interval_ms) {
     out->set_interval_ms(service.check.interval_ms);
   }

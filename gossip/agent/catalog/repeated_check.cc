@@ -27,13 +27,14 @@ void RepeatedCheck::OnPortClosed() {
 }
 
 void RepeatedCheck::Recheck() {
-  next_request_ = Instant();
+  next_request_ = std::min(next_request_, next_recheck_);
   next_decides_ = true;
 }
 
 void RepeatedCheck::OnRequest(const SharedCheck& check, Instant now) {
   next_request_ = now + std::max(Duration::Millis(check.interval_ms), kRepeatedCheckIntervalMin);
   running_decides_ = std::exchange(next_decides_, false);
+  if (running_decides_) next_recheck_ = now + kRepeatedCheckIntervalMin;
 }
 
 void RepeatedCheck::OnResult(const SharedCheck& check, const CheckResult& result,

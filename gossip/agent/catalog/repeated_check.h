@@ -29,7 +29,7 @@ class RepeatedCheck {
   // The latest probe of the instance's own port. Call one of them before each use.
   void OnPortOpen(Instant now);
   void OnPortClosed();
-  // Makes a request due at once. Its result decides alone.
+  // Makes a request due at once, but at most every 2 s. Its result decides alone.
   void Recheck();
 
   // One request runs at a time.
@@ -48,6 +48,7 @@ class RepeatedCheck {
   bool next_decides_ = true;
   bool running_decides_ = false;
   Instant next_request_;
+  Instant next_recheck_;  // the earliest one
   Instant pending_until_ = Instant::Never();
 };
 

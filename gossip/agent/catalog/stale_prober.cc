@@ -126,9 +126,10 @@ bool StaleProber::Step() {
   Advance(now);
   const bool repeats = probes_.has_targets() || is_cut_off_ending_ ||
                        (!restored_.empty() && now < started_ + kStaleRejoinTime);
-  // A live instance that fails can make a lost one needed.
-  WatchServices(has_unconfirmed_ && !repeats);
-  return repeats;
+  // A live instance that fails can make a lost one needed. One more step finds a change that came
+  // just before the listener.
+  const bool starts_listening = ListenToDocuments(has_unconfirmed_ && !repeats);
+  return repeats || starts_listening;
 }
 
 void StaleProber::Advance(Instant now) {
@@ -137,17 +138,14 @@ void StaleProber::Advance(Instant now) {
   if (now >= next_store_) Store();
 }
 
-void StaleProber::WatchServices(bool is_needed) {
-  if (!is_needed) return services_watch_.reset();
-  if (services_watch_ != nullptr) return;
-  services_watch_ = node_.WatchState(
-      [wake = options_.wake, seen = state_->services_revision()](const auto& state) mutable {
-        if (std::exchange(seen, state->services_revision()) != state->services_revision()) wake();
-      });
+bool StaleProber::ListenToDocuments(bool is_needed) {
+  if (std::exchange(is_listening_, is_needed) == is_needed) return false;
+  NodeInternals(node_).SetDocumentListener(is_needed ? options_.wake : nullptr);
+  return is_needed;
 }
 
 void StaleProber::Stop() {
-  WatchServices(false);
+  ListenToDocuments(false);
   if (Observe(SteadyNow())) Update(SteadyNow());
   Store();
 }

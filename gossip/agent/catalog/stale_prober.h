@@ -51,8 +51,8 @@ class StaleProber final : public Reconciler {
   using MemberAddress = std::pair<std::string, Endpoint>;
 
   void Advance(Instant now);
-  // While it is on, a change of any service wakes this prober.
-  void WatchServices(bool is_needed);
+  // While it is on, a change of any member's document wakes this prober. True if it has just begun.
+  bool ListenToDocuments(bool is_needed);
   // Reads the node without copying an instance. Returns whether Update, which does, is needed.
   bool Observe(Instant now);
   void Update(Instant now);
@@ -88,6 +88,7 @@ class StaleProber final : public Reconciler {
   Instant next_store_;
   bool must_store_ = false;
   bool must_update_ = false;
+  bool is_listening_ = false;
 
   // Set by Observe.
   ClusterStateRef state_;
@@ -105,8 +106,6 @@ class StaleProber final : public Reconciler {
   bool is_cut_off_ending_ = false;         // this node has reached a member again
   bool has_unconfirmed_ = false;           // a recent instance has a suspect or lost member
   std::vector<StoredInstance> instances_;  // from gossip and from `restored_`
-
-  std::unique_ptr<Node::Subscription> services_watch_;
 };
 
 }  // namespace sotto

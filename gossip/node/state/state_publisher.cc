@@ -35,6 +35,7 @@ StatePublisher::StatePublisher(std::shared_ptr<CallbackRunner> runner, const Sta
 
 void StatePublisher::Perform(const StateChanged& action) {
   board_->Put(action.document);
+  if (listener_) listener_();
   WakeAll();
 }
 

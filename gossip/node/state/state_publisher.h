@@ -6,7 +6,9 @@
 #define SOTTO_GOSSIP_NODE_STATE_STATE_PUBLISHER_H_
 
 #include <atomic>
+#include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "gossip/node/node_callbacks.h"
@@ -45,6 +47,8 @@ class StatePublisher {
   void Perform(const StateChanged& action);
   void Perform(const StateReady& action);
   void SetStale(StaleSet stale);
+  // See NodeInternals::SetDocumentListener.
+  void set_document_listener(std::function<void()> listener) { listener_ = std::move(listener); }
   ClusterStateRef Snapshot() const { return board_->Snapshot(); }
   std::shared_ptr<StateSubscription> Watch(StateWatcher watcher);
 
@@ -54,6 +58,7 @@ class StatePublisher {
   const std::shared_ptr<CallbackRunner> runner_;
   const std::shared_ptr<StateBoard> board_ = std::make_shared<StateBoard>();
   std::vector<std::weak_ptr<StateSubscription>> subscriptions_;
+  std::function<void()> listener_;
 };
 
 }  // namespace sotto

@@ -24,11 +24,12 @@ class RepeatedCheckTest : public ::testing::Test {
       state_.OnRequest(check_, now_);
       state_.OnResult(check_, ResponseWith(status), /*has_own_port=*/false);
       healths += Health();
+      now_ += Duration::Seconds(2);
     }
     return healths;
   }
 
-  const Instant now_ = Instant() + Duration::Seconds(100);
+  Instant now_ = Instant() + Duration::Seconds(100);
   SharedCheck check_{.kind = SharedCheck::Kind::kHttp, .rise = 2, .fall = 3};
   RepeatedCheck state_;
 };
@@ -36,10 +37,10 @@ class RepeatedCheckTest : public ::testing::Test {
 TEST_F(RepeatedCheckTest, KeepsTheOwnersIntervalButAtLeastTwoSeconds) {
   EXPECT_LE(state_.next_request(), now_);
   check_.interval_ms = 30'000;
-  After({200});
+  state_.OnRequest(check_, now_);
   EXPECT_EQ(state_.next_request(), now_ + Duration::Seconds(30));
   check_.interval_ms = 0;
-  After({200});
+  state_.OnRequest(check_, now_);
   EXPECT_EQ(state_.next_request(), now_ + Duration::Seconds(2));
 }
 
@@ -66,6 +67,15 @@ TEST_F(RepeatedCheckTest, OneExtraCheckDecidesAloneButNotOneThatBeganEarlier) {
   EXPECT_EQ(Health(), 'P');
   EXPECT_LE(state_.next_request(), now_);
   EXPECT_EQ(After({503, 200}), "FF");
+}
+
+TEST_F(RepeatedCheckTest, AFlappingInstanceCausesAnExtraCheckAtMostEveryTwoSeconds) {
+  check_.interval_ms = 30'000;
+  After({200});
+  state_.Recheck();
+  state_.OnRequest(check_, now_);
+  state_.Recheck();
+  EXPECT_EQ(state_.next_request(), now_ + Duration::Seconds(2));
 }
 
 TEST_F(RepeatedCheckTest, APortThatOpensAgainIsCheckedAtOnce) {
