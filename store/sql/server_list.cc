@@ -10,6 +10,8 @@
 #include "gossip/base/host_lookup.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
+#include "sotto/endpoint_text.h"
+#include "store/sql/connect_check.h"
 #include "store/sql/database.h"
 #include "store/sql/round_trip.h"
 #include "store/sql/sql_internal.h"
@@ -79,6 +81,19 @@ PlaceDeadlines DeadlinesOf(const StoreUrl& url, const std::vector<ServerPlace>& 
   return {std::min(login, std::max(Share(end, sharers), now + kTcpShareMin)), login};
 }
 
+// An address without a route must take no share of the time, and is no further server. A name's
+// addresses all stay if none has a route, so that the error says why.
+std::vector<std::string> RoutableAddresses(const std::vector<std::string>& addresses,
+                                           uint16_t port) {
+  if (addresses.size() == 1) return addresses;
+  std::vector<std::string> routable;
+  for (const std::string& address : addresses) {
+    const std::optional<Endpoint> ip = ParseIp(address);
+    if (!ip || ImmediateConnectError(Endpoint{ip->ip, port}) == 0) routable.push_back(address);
+  }
+  return routable.empty() ? addresses : routable;
+}
+
 }  // namespace
 
 HandshakeDeadline::HandshakeDeadline(const StoreUrl& url, SqlTime deadline)
@@ -116,7 +131,10 @@ absl::StatusOr<std::vector<ServerPlace>> ServerPlacesOf(const StoreUrl& url, Sql
   std::vector<ServerPlace> places;
   for (size_t i = 0; i < names.size(); ++i) {
     if (!found[i].ok()) continue;
-    for (const std::string& ip : *found[i]) places.push_back({names[i], ip, url.hosts[i].port});
+    const uint16_t port = url.hosts[i].port;
+    for (const std::string& ip : RoutableAddresses(*found[i], port)) {
+      places.push_back({names[i], ip, port});
+    }
   }
   if (places.empty()) return LookUpError(url, names.front(), found.front().status());
   return places;
