@@ -227,7 +227,6 @@ void ServerWatch::LookUp() {
 void ServerWatch::Ask(Server& server) {
   using Answer = Server::Answer;
   const SqlInterruptScope interrupt(stop_.get_token());
-  if (server.connection != nullptr && now_() >= server.reconnect_at) AskBeforeReconnecting(server);
   const absl::StatusOr<std::string> identity = ReadIdentity(server);
   const Answer answer = !identity.ok()                                 ? Answer::kSilent
                         : identity->empty()                            ? Answer::kReadOnly
@@ -257,11 +256,7 @@ void ServerWatch::Ask(Server& server) {
   on_answer_();
 }
 
-// A far server's handshake takes seconds, and the last answer must not expire meanwhile.
-void ServerWatch::AskBeforeReconnecting(Server& server) {
-  const absl::StatusOr<std::string> identity = ReadOverConnection(server);
-  server.connection.reset();
-  if (!identity.ok() || !identity->empty()) return;
+void ServerWatch::NoteReadOnlyBeforeReconnecting(Server& server) {
   {
     const MutexLock lock(mutex_);
     server.SetAnswer(Server::Answer::kReadOnly, now_());
@@ -275,12 +270,17 @@ absl::StatusOr<std::string> ServerWatch::ReadOverConnection(Server& server) cons
   return ReadWritableServer(*server.connection, ServerAnswerDeadline());
 }
 
-absl::StatusOr<std::string> ServerWatch::ReadIdentity(Server& server) const {
+absl::StatusOr<std::string> ServerWatch::ReadIdentity(Server& server) {
   const Instant begun = now_();
   if (server.connection != nullptr) {
     absl::StatusOr<std::string> identity = ReadOverConnection(server);
-    // A server that has restarted or ended the session may be writable by now.
-    if (identity.ok() || absl::IsDeadlineExceeded(identity.status())) return identity;
+    if (identity.ok() && identity->empty() && begun >= server.reconnect_at) {
+      // A far server's handshake takes seconds, and the last answer must not expire meanwhile.
+      NoteReadOnlyBeforeReconnecting(server);
+    } else if (identity.ok() || absl::IsDeadlineExceeded(identity.status())) {
+      return identity;
+    }
+    // After another error, the server may have restarted, and be writable by now.
   }
   server.connection.reset();
   if (server.database == nullptr) {

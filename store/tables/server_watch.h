@@ -65,9 +65,9 @@ class ServerWatch {
   // These run on `threads_`.
   void LookUp();
   void Ask(Server& server);
-  void AskBeforeReconnecting(Server& server);
+  void NoteReadOnlyBeforeReconnecting(Server& server);
   absl::StatusOr<std::string> ReadOverConnection(Server& server) const;
-  absl::StatusOr<std::string> ReadIdentity(Server& server) const;
+  absl::StatusOr<std::string> ReadIdentity(Server& server);
 
   const std::string url_text_;
   const StoreUrl url_;

@@ -22,7 +22,8 @@ inline constexpr Duration kFreeRowLifetime = Duration::Hours(24);
 inline constexpr Duration kRowScanInterval = Duration::Seconds(5);
 
 // How old a standby's answer may be at a grant. A node on a promoted standby waits one TTL before
-// its first grant, and the margin leaves time for this node's write.
+// its first grant, and the margin leaves time for this node's write. An answer that arrived within
+// the last second counts as new.
 constexpr Duration ServerAnswerLifetime(Duration ttl) {
   return std::max(ttl - Duration::Seconds(2), Duration());
 }
