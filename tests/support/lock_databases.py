@@ -257,8 +257,9 @@ class Replicas(Cluster):
     """Each host of `network` runs one replica at a time. `current` has their names."""
 
     def __init__(self, folder: str, network: HostNetwork, kind: type[Server], *,
-                 pooled: bool = False, clock_steps: bool = False) -> None:
-        super().__init__(folder, name="shop")
+                 pooled: bool = False, clock_steps: bool = False,
+                 programs: Programs = BUILT) -> None:
+        super().__init__(folder, programs, name="shop")
         os.chmod(folder, 0o755)
         self.network, self.kind, self.root = network, kind, pathlib.Path(folder)
         self.current: dict[int, str] = {}
@@ -270,7 +271,7 @@ class Replicas(Cluster):
         self.front = Relay(self.root / "front", self.server.directory)
         entry = self._start_pooler() if pooled else self.front.directory
         self.relays = [Relay(self.root / f"relay{host}", entry) for host in range(network.count)]
-        _run([BUILT.sotto, "certs", "ca", "create", "--cluster", "shop", "--dir", f"{folder}/ca"])
+        _run([programs.sotto, "certs", "ca", "create", "--cluster=shop", f"--dir={folder}/ca"])
 
     def _start_pooler(self) -> pathlib.Path:
         directory = self.root / "pool"

@@ -70,7 +70,7 @@ def _find_programs(options: argparse.Namespace) -> list[Programs]:
     today = Programs.at(os.path.abspath(options.programs)) if options.programs else BUILT
     previous = (Programs.at(os.path.abspath(options.previous)) if options.previous
                 else previous_programs())
-    if missing := [path for path in (*BUILT, *today, *previous) if not os.path.isfile(path)]:
+    if missing := [path for path in (*today, *previous) if not os.path.isfile(path)]:
         raise Failure(f"{missing[0]} is not a file. Build the programs, or correct the directory.")
     return [previous, today]
 

@@ -63,8 +63,8 @@ class ReplicasWithStandby(Replicas):
     """Their URL lists a near primary and a far standby. The database grants their locks."""
 
     def __init__(self, folder: str, network: HostNetwork, kind: type[CountingServer],
-                 meter: Meter) -> None:
-        super().__init__(folder, network, kind)
+                 programs: Programs, meter: Meter) -> None:
+        super().__init__(folder, network, kind, programs=programs)
         self._meter = meter
         self._standby = kind(self, self.root / "standby")
         self._standby.set_read_only(True)
@@ -107,8 +107,7 @@ def hosts(programs: Programs, meter: Meter) -> Iterator[Hosts]:
 def replicas(kind: type[CountingServer], programs: Programs,
              meter: Meter) -> Iterator[ReplicasWithStandby]:
     with (temporary_directory() as folder, contextlib.closing(HostNetwork(len(NODES))) as network,
-          ReplicasWithStandby(folder, network, kind, meter) as cluster):
-        cluster.programs = programs
+          ReplicasWithStandby(folder, network, kind, programs, meter) as cluster):
         for host in NODES:
             cluster.start_replica(host)
         cluster.wait_for_current()

@@ -35,7 +35,8 @@ class Verdict(unittest.TestCase):
 class ShortRuns(unittest.TestCase):
     def test_each_count_sees_its_cost(self):
         skip_without_root()
-        pairs = command.compare(["dead-host", "locks-mariadb", "deploy"], [BUILT] * 2, 18, jobs=2)
+        pairs = command.compare(["dead-last-backend", "locks-mariadb", "deploy"], [BUILT] * 2, 18,
+                                jobs=2)
         for count in set(Count) - {Count.WRITTEN}:  # the directory may be in memory
             self.assertGreater(max(pair.today.counts.get(count, 0) for pair in pairs.values()), 0,
                                count)

@@ -7,7 +7,7 @@ import signal
 import socketserver
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from local_cluster import Cluster, Node, Programs, call_api
@@ -134,19 +134,20 @@ def _backend(cluster: deployments.Hosts, host: int, meter: Meter) -> Iterator[No
             server.shutdown()
 
 
-def dead_host(run: Run) -> None:
-    """The only instance of a service loses its daemon. Its check has an interval of 30 s."""
-    with (deployments.hosts(run.programs, run.meter) as cluster,
-          _backend(cluster, 2, run.meter)):
-        cluster.run(2, "services", "add", "web", str(_BACKEND_PORT), "--http=/up", "--interval=30s",
-                    "--rise=1")
+def dead_host(hosts_with_service: Sequence[int], run: Run) -> None:
+    """The last host loses its daemon. The service's check has an interval of 30 s."""
+    with deployments.hosts(run.programs, run.meter) as cluster, contextlib.ExitStack() as backends:
+        for host in hosts_with_service:
+            backends.enter_context(_backend(cluster, host, run.meter))
+            cluster.run(host, "services", "add", "web", str(_BACKEND_PORT), "--http=/up",
+                        "--interval=30s", "--rise=1")
         run.settle()
         run.meter.stop(cluster, 2, signal.SIGKILL)
         cluster.wait_for_members(0, 1)
         with run.meter.measuring(cluster, cluster.network):
             time.sleep(2 * run.seconds)
         if not all(cluster.data(node, "services", "--served") for node in (0, 1)):
-            raise Failure("a node has dropped the instance")
+            raise Failure("a node serves no instance")
 
 
 def restarts(run: Run) -> None:
@@ -161,7 +162,9 @@ def restarts(run: Run) -> None:
 
 
 SCENARIOS: dict[str, Callable[[Run], None]] = {
-    "dead-host": dead_host,  # the longest one starts first
+    # The longest ones start first.
+    "dead-last-backend": functools.partial(dead_host, [2]),
+    "dead-third-backend": functools.partial(dead_host, NODES),
     "idle-hosts": idle_hosts,
     "idle-postgres": functools.partial(idle_replicas, Postgres),
     "idle-mariadb": functools.partial(idle_replicas, Mariadb),
