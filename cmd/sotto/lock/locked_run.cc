@@ -54,7 +54,7 @@ class LockHolder {
     const ScheduledRun scheduled{run_.candidate.name, run_.period, run_.command, UnixMillis()};
     // A host that will skip the job must not keep the lock from one that would run it.
     if (const std::optional<RecordedRun> recorded = FindRecord(scheduled)) {
-      // Hosts whose arguments differ start together each time, so a held lock needs no words.
+      // One job's arguments can differ between hosts, so print no warning while the lock is held.
       if (recorded->has_other_arguments && !IsSkippedByHold()) ExplainSkip(*recorded);
       return static_cast<int>(run_.exit_if_held);
     }
