@@ -142,6 +142,11 @@ class Time(unittest.TestCase):
                 self.assertIn("needs RTTI", messages(f"{room}/a.cc", code + "\n")[0])
             self.assertEqual(messages("tests/a.cc", code + "\n"), [])
 
+    def test_abseil_formats_text(self):
+        for code in ["std::format(a, b);", "std::format_to(a, b);", "std::println(a);"]:
+            self.assertIn("use absl::StrFormat", messages("tests/a.cc", code + "\n")[0])
+        self.assertEqual(messages("tests/a.cc", "std::printf(a);\n"), [])
+
     def test_similar_names_are_no_rtti(self):
         for code in ["std::any_of(a, b, c);", "request.target();", "a.target < b && c > d();",
                      "static_cast<A*>(b);  // no dynamic_cast"]:

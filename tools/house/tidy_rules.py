@@ -253,6 +253,8 @@ def _sources(path, text):
         yield from _match_lines(code, _RTTI_WORDS, "{} needs RTTI; sotto must build without it")
     if path.endswith(".h"):
         yield from _match_lines(code, r"^\s*using namespace\b", "{} in a header")
+    yield from _match_lines(code, r"\bstd::(v?format(_to(_n)?)?|print(ln)?)\b",
+                            "{} prints Debian's absl::string_view as a list; use absl::StrFormat")
     yield from _match_lines(code, r"\babsl::Mutex\b", "{}: use std::mutex")
     yield from _match_lines(code, r"\bfor \([^;)]*[^:]:[^:](?:[^;)]|\(\*\w+\))*\bView\(\)->",
                             "{}: hold the view; a range's temporaries end before its loop")
