@@ -94,10 +94,11 @@ def build_with_cmake(folder: str, url: str, commit: str) -> str:
     jobs = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or os.cpu_count() or 1)
     tools = f"{work}/tools"
     conda.install(tools, "cmake", "gxx_impl_linux-64")
+    select_compiler = from_the_page("sh", "export CXX").strip()
     # This step has no network.
     run(*debian, f"! command -v bazel && ! command -v java && cd {folder} &&"
-        f" export PATH=$PATH:{tools}/bin CXX='x86_64-conda-linux-gnu-g++ --sysroot=/'"
-        " LDFLAGS=-static-libstdc++ && cmake -B build -DSOTTO_CONFIG=fastbuild &&"
+        f" export PATH=$PATH:{tools}/bin && {select_compiler} &&"
+        " cmake -B build -DSOTTO_CONFIG=fastbuild &&"
         f" cmake --build build --parallel {jobs}", limit=3600)
     expect_tests_pass(*debian, f"{folder}/build/catalog_test")
     write(f"{folder}/built",
