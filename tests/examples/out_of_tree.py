@@ -249,7 +249,8 @@ def unpack_packages(work: str, config: str) -> str:
 
 
 def run_cmake(prefix: str, folder: str, *options: str) -> None:
-    run("cmake", "-S", folder, "-B", f"{folder}/build", f"-DCMAKE_PREFIX_PATH={prefix}", *options)
+    run("cmake", "-Werror=author", "-S", folder, "-B", f"{folder}/build",
+        f"-DCMAKE_PREFIX_PATH={prefix}", *options)
     run("cmake", "--build", f"{folder}/build", "--parallel", "2")
 
 

@@ -65,7 +65,7 @@ def configure(source: str, name: str, *options: str) -> subprocess.CompletedProc
 @functools.cache
 def top_level() -> str:
     """The build directory of sotto as the top-level project."""
-    done = configure(ROOT, "top", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON")
+    done = configure(ROOT, "top", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON", "-Werror=author")
     assert done.returncode == 0, done.stderr
     return f"{WORK.name}/top"
 

@@ -88,7 +88,10 @@ endif()
 sotto_require(protobuf::libprotobuf "protobuf" libprotobuf-dev)
 sotto_require(protobuf::protoc "protoc" protobuf-compiler)
 
-sotto_from_parent(sotto_parent_sqlite SQLite::SQLite3)
+# CMake 4.3 renamed the target, and warns about the old name. A parent project can define either,
+# and a project with an older CMake can use the installed library.
+set(sotto_sqlite "$<IF:$<TARGET_EXISTS:SQLite3::SQLite3>,SQLite3::SQLite3,SQLite::SQLite3>")
+sotto_from_parent(sotto_parent_sqlite SQLite3::SQLite3 SQLite::SQLite3)
 if(NOT sotto_parent_sqlite)
   find_package(SQLite3 QUIET)
   sotto_require(SQLite3_FOUND "SQLite" libsqlite3-dev)

@@ -18,7 +18,7 @@ target_link_options(sotto_library INTERFACE ${sotto_sanitizer})
 target_link_libraries(sotto_library
   PUBLIC absl::cord absl::status absl::statusor absl::str_format absl::strings
   PRIVATE absl::flat_hash_map absl::time OpenSSL::SSL OpenSSL::Crypto protobuf::libprotobuf
-          SQLite::SQLite3 Threads::Threads ${CMAKE_DL_LIBS} "$<BUILD_INTERFACE:${sotto_boost}>")
+          "${sotto_sqlite}" Threads::Threads ${CMAKE_DL_LIBS} "$<BUILD_INTERFACE:${sotto_boost}>")
 
 sotto_glob(sotto_protos crypto/*.proto gossip/*.proto store/*.proto)
 file(MAKE_DIRECTORY "${sotto_generated}")

@@ -54,7 +54,9 @@ SYSTEM = (
     System(r"-lprotobuf", ("protobuf",), "Protobuf", ("protobuf::libprotobuf",)),
     System(r"-l(ssl|crypto)", ("libssl", "libcrypto"), "OpenSSL",
            ("OpenSSL::SSL", "OpenSSL::Crypto")),
-    System(r"-lsqlite3", ("sqlite3",), "SQLite3", ("SQLite::SQLite3",)),
+    # CMake 4.3 renamed the target, and warns about the old name.
+    System(r"-lsqlite3", ("sqlite3",), "SQLite3",
+           ("$<IF:$<TARGET_EXISTS:SQLite3::SQLite3>,SQLite3::SQLite3,SQLite::SQLite3>",)),
     System(r"-lpthread", (), "Threads", ("Threads::Threads",)),
 )
 
