@@ -586,7 +586,8 @@ class MysqlDriver : public SqlDriver {
     const int error = ip ? ImmediateConnectError(Endpoint{ip->ip, place.port})
                          : ImmediateConnectError(url_.socket);
     if (error == 0) return absl::OkStatus();
-    return FromNoConnection(error, url_.display,
+    // For an address, EACCES means a prohibited route, and no file.
+    return FromNoConnection(ip ? EHOSTUNREACH : error, url_.display,
                             absl::StrCat("cannot connect to ", ip ? place.address : url_.socket,
                                          ": ", std::strerror(error)));
   }
