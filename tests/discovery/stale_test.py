@@ -153,7 +153,8 @@ class ChecksInAPair(LookupTest):
 
     def test_a_slow_check_keeps_its_interval_until_the_roles_are_switched(self):
         self.cluster.run(0, "services", "drain", "web")
-        self.add(1, self.backend, "--tag=primary", "--http=/up", "--interval=30s", "--rise=1")
+        self.add(1, self.backend, "--tag=primary", "--http=/up", "--interval=30s", "--rise=1",
+                 "--fall=10")
         self.expect("n2")
         self.backend.requests.clear()
         self.lose_the_peer("n2")
@@ -163,7 +164,29 @@ class ChecksInAPair(LookupTest):
         self.backend.statuses["/up"] = 404
         self.cluster.run(0, "services", "undrain", "web")
         self.expect("n1", "primary")
-        self.assertEqual(self.backend.requests, ["/up"] * 2)
+        self.expect("n1")
+
+    def test_an_old_result_ends_when_the_live_instance_goes(self):
+        self.add(1, self.backend, "--http=/up", "--interval=1h", "--rise=1")
+        self.lose_the_peer("n1 n2")
+        self.expect("n1 n2")
+        self.backend.statuses["/up"] = 503
+        self.cluster.run(0, "services", "drain", "web")
+        self.expect("")
+
+    def test_a_restart_does_not_excuse_a_404_after_a_pass(self):
+        self.cluster.run(0, "services", "drain", "web")
+        self.add(1, self.backend, "--http=/up")
+        self.lose_the_peer("n2")
+        self.expect("n2")
+        self.backend.statuses["/up"] = 404
+        self.expect("")
+        self.cluster.stop_for_restart(0)
+        self.backend.requests.clear()
+        self.cluster.launch(0)
+        wait_for("two checks", lambda: len(self.backend.requests) >= 2)
+        wait_for("n1 is ready", lambda: self.cluster.attempt(0, "state").returncode == 0)
+        self.assertFalse(self.cluster.resolve(0, "web"))
 
     def test_a_denied_or_blocked_check_counts_as_not_repeated(self):
         check_server = WebServer("n2", self.cluster.addresses[1])

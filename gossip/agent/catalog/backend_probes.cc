@@ -58,7 +58,9 @@ void BackendProbes::SetTargets(const std::vector<Target>& targets, Instant now) 
     if (target.check.kind == SharedCheck::Kind::kConnect) ports.insert(CheckedEndpointOf(target));
     if (target.check.kind != SharedCheck::Kind::kHttp) continue;
     http_.insert(before.extract(KeyOf(target)));
-    http_[KeyOf(target)].target = target;
+    HttpCheck& check = http_[KeyOf(target)];
+    check.target = target;
+    if (target.has_passed) check.state.OnEarlierPass();
   }
   for (auto& [key, check] : before) {
     if (check.request.valid()) abandoned_.push_back(std::move(check.request));

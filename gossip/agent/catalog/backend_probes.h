@@ -31,7 +31,8 @@ class BackendProbes {
  public:
   struct Target {
     Endpoint endpoint;
-    SharedCheck check;  // it goes to the IP address of `endpoint`
+    SharedCheck check;        // it goes to the IP address of `endpoint`
+    bool has_passed = false;  // this node has seen the check pass
   };
 
   ~BackendProbes();

@@ -43,6 +43,7 @@ void EncodeStoredInstance(const StoredInstance& stored, lists::Instance* out) {
   if (service.check.rise != defaults.rise) out->set_rise(service.check.rise);
   if (service.check.fall != defaults.fall) out->set_fall(service.check.fall);
   out->set_is_reached(stored.is_reached);
+  out->set_has_passed(stored.has_passed);
 }
 
 std::optional<ServiceInstance> DecodeStoredInstance(const lists::Instance& stored) {
@@ -80,8 +81,10 @@ std::vector<StoredInstance> LastServedFile::Load() {
   std::vector<StoredInstance> instances;
   for (const lists::List& list : message.lists()) {
     for (const lists::Instance& stored : list.instances()) {
-      if (auto one = DecodeStoredInstance(stored))
-        instances.push_back({*std::move(one), is_recent, true, is_recent && stored.is_reached()});
+      std::optional<ServiceInstance> one = DecodeStoredInstance(stored);
+      if (!one) continue;
+      instances.push_back({*std::move(one), is_recent, true, is_recent && stored.is_reached(),
+                           is_recent && stored.has_passed()});
     }
   }
   for (const lists::UnprobedInstance& stored : message.unprobed()) {

@@ -23,6 +23,7 @@ struct StoredInstance {
   bool is_recent = false;   // see StalePolicy::IsRecent
   bool is_signed = false;   // its member has signed the address; stored only if it is recent
   bool is_reached = false;  // this node has reached its member at the address
+  bool has_passed = false;  // this node has seen its repeated check pass, since the member was lost
 
   friend bool operator==(const StoredInstance&, const StoredInstance&) = default;
 };

@@ -32,6 +32,7 @@ void RepeatedCheck::Recheck() {
 }
 
 void RepeatedCheck::OnRequest(const SharedCheck& check, Instant now) {
+  requested_at_ = now;
   next_request_ = now + std::max(Duration::Millis(check.interval_ms), kRepeatedCheckIntervalMin);
   running_decides_ = std::exchange(next_decides_, false);
   if (running_decides_) next_recheck_ = now + kRepeatedCheckIntervalMin;
@@ -48,6 +49,19 @@ void RepeatedCheck::OnResult(const SharedCheck& check, const CheckResult& result
   if (!running_decides_ && !is_confirmed) return;
   health_ = shown;
   streak_ = 0;
+  if (running_decides_) RetryLoneFailure(check);
+}
+
+// The owner would not have dropped the instance for one failure, so it must not stay out for `rise`
+// long intervals. The pause doubles, and each result decides until the pause reaches the interval.
+void RepeatedCheck::RetryLoneFailure(const SharedCheck& check) {
+  retry_pause_ = std::max(retry_pause_ * 2, kRepeatedCheckIntervalMin);
+  if (health_ != BackendHealth::kFailing || retry_pause_ >= Duration::Millis(check.interval_ms)) {
+    retry_pause_ = {};
+    return;
+  }
+  next_request_ = std::min(next_request_, requested_at_ + retry_pause_);
+  next_decides_ = true;
 }
 
 void RepeatedCheck::OnNotSent() {

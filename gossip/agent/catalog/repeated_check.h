@@ -32,6 +32,9 @@ class RepeatedCheck {
   // Makes a request due at once, but at most every 2 s. Its result decides alone.
   void Recheck();
 
+  // This node has seen the check pass, before this object existed.
+  void OnEarlierPass() { has_passed_ = true; }
+
   // One request runs at a time.
   void OnRequest(const SharedCheck& check, Instant now);
   // `has_own_port`: the check goes to another port than the instance's.
@@ -41,12 +44,15 @@ class RepeatedCheck {
 
  private:
   BackendHealth HealthOf(const CheckResult& result, bool has_own_port) const;
+  void RetryLoneFailure(const SharedCheck& check);
 
   BackendHealth health_ = BackendHealth::kPending;
   int64_t streak_ = 0;  // results in a row that are better than `health_`; negative: worse
   bool has_passed_ = false;
   bool next_decides_ = true;
   bool running_decides_ = false;
+  Duration retry_pause_;  // after the last failure that has decided alone
+  Instant requested_at_;
   Instant next_request_;
   Instant next_recheck_;  // the earliest one
   Instant pending_until_ = Instant::Never();

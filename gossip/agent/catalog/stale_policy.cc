@@ -16,7 +16,9 @@ bool IsConfirmedByGossip(const ServiceInstance& instance) {
 
 // What the live members offer of one service.
 struct LiveOffer {
-  bool is_served = false;                                  // suspects included
+  bool is_served = false;        // suspects included
+  bool has_replacement = false;  // an instance has just begun to pass
+  size_t confirmed = 0;
   std::map<std::set<std::string>, size_t> confirmed_tags;  // counts the confirmed instances
 
   // Whether every lookup that matches `lost` also matches two confirmed instances. With only one,
@@ -72,15 +74,22 @@ bool StalePolicy::AwaitsState(const Input& input, const ServiceInstance& instanc
 
 std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
   std::map<std::string, LiveOffer> offers;
-  replaced_.clear();
   for (const ServiceInstance& instance : input.instances) {
     const Service& service = instance.service;
     LiveOffer& offer = offers[absl::AsciiStrToLower(service.name)];
     offer.is_served |= instance.served;
     if (IsConfirmedByGossip(instance)) {
-      if (!IsRecent(instance)) replaced_.insert(absl::AsciiStrToLower(service.name));
+      offer.has_replacement |= !IsRecent(instance);
+      ++offer.confirmed;
       ++offer.confirmed_tags[std::set<std::string>(service.tags.begin(), service.tags.end())];
     }
+  }
+  changed_offers_.clear();
+  std::map<std::string, size_t> counts_before = std::exchange(confirmed_counts_, {});
+  for (const auto& [name, offer] : offers) {
+    confirmed_counts_[name] = offer.confirmed;
+    if (offer.has_replacement || offer.confirmed < counts_before[name])
+      changed_offers_.insert(name);
   }
   Track(input);
   std::vector<const ServiceInstance*> lost;
@@ -104,8 +113,7 @@ std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
     if (IsNeededByService(input, offer, recent.is_kept)) {
       recent.is_kept = true;
       recent.needed_until = input.now + kReturnTime;
-    } else if (HasReplacement(*instance) ||
-               (input.now >= recent.needed_until && !input.is_cut_off)) {
+    } else if (offer.has_replacement || (input.now >= recent.needed_until && !input.is_cut_off)) {
       recent.is_kept &= awaits_state;
     }
     if (!recent.is_kept && offer.Covers(instance->service)) continue;
@@ -117,8 +125,8 @@ std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
   return selected;
 }
 
-bool StalePolicy::HasReplacement(const ServiceInstance& instance) const {
-  return replaced_.contains(absl::AsciiStrToLower(instance.service.name));
+bool StalePolicy::HasOfferChanged(const ServiceInstance& instance) const {
+  return changed_offers_.contains(absl::AsciiStrToLower(instance.service.name));
 }
 
 Instant StalePolicy::NextExpiry() const {

@@ -56,8 +56,8 @@ class StalePolicy {
   }
   // Whether a later Select can return the instance.
   bool IsRecent(const ServiceInstance& instance) const { return recent_.contains(KeyOf(instance)); }
-  // Whether the last Select saw an instance of the same service begin to pass on a live member.
-  bool HasReplacement(const ServiceInstance& instance) const;
+  // Whether the last Select saw a live instance of the same service begin or cease to pass.
+  bool HasOfferChanged(const ServiceInstance& instance) const;
   // When the next lost instance stops being recent, unless it is probed.
   Instant NextExpiry() const;
 
@@ -75,7 +75,9 @@ class StalePolicy {
   static bool AwaitsState(const Input& input, const ServiceInstance& instance, Recent& recent);
 
   std::map<Key, Recent> recent_;
-  std::set<std::string> replaced_;  // the services of HasReplacement, in lower case
+  // At the last Select, by the service's name in lower case.
+  std::map<std::string, size_t> confirmed_counts_;
+  std::set<std::string> changed_offers_;
 };
 
 }  // namespace sotto

@@ -110,6 +110,7 @@ StaleProber::StaleProber(Node* node, const Roster* roster, Options options)
       awaited_(roster->Awaited()) {
   for (const StoredInstance& one : restored_) {
     if (one.is_reached) reached_.insert(MemberAddressOf(one.instance));
+    if (one.has_passed) passed_.emplace(one.instance.member, one.instance.service.id);
     if (!one.is_recent) continue;
     policy_.Remember(one.instance, std::ranges::binary_search(awaited_, one.instance.member));
   }
@@ -181,6 +182,7 @@ void StaleProber::Update(Instant now) {
   updated_set_hash_ = view_->set_hash;
   ListInstances(*state_);
   MarkReachedInstances();
+  ForgetPassesOfLiveMembers();
 
   const bool has_lost = std::ranges::any_of(instances_, IsLostInstance);
   const bool awaits_contact = !state_->ready() && now < started_ + kFirstContactTime;
@@ -281,6 +283,16 @@ void StaleProber::MarkReachedInstances() {
   }
 }
 
+// A live member can change its check.
+void StaleProber::ForgetPassesOfLiveMembers() {
+  if (passed_.empty()) return;
+  auto before = std::exchange(passed_, {});
+  for (const StoredInstance& one : instances_) {
+    if (one.instance.member_state == MemberState::kAlive) continue;
+    passed_.insert(before.extract({one.instance.member, one.instance.service.id}));
+  }
+}
+
 bool StaleProber::IsReachedInView(const MemberAddress& address) const {
   const MemberInfo* member = OwnerIn(*view_, address.first);
   return member != nullptr && member->reached_at == address.second;
@@ -311,13 +323,17 @@ StaleSet StaleProber::Probe(const std::vector<ServiceInstance>& selected, bool a
                                               : std::ranges::binary_search(awaited_, one.member);
     const bool is_probed =
         allowed.contains({one.member, one.endpoint}) && !(awaits_contact && is_expected);
-    BackendProbes::Target target{one.endpoint, one.service.check};
+    BackendProbes::Target target{one.endpoint, one.service.check,
+                                 passed_.contains({one.member, one.service.id})};
     // A member can sign any address, so that alone must not direct this node's requests.
     if (NeedsOwnProbe(target.check) && !reached_.contains(MemberAddressOf(one))) target.check = {};
     if (is_probed) targets.push_back(target);
-    // The roles of a pair may have been switched.
-    if (is_probed && policy_.HasReplacement(one)) probes_.Recheck(target);
+    // The roles may have been switched, or lookups may now depend on an old result.
+    if (is_probed && policy_.HasOfferChanged(one)) probes_.Recheck(target);
     const BackendHealth health = is_probed ? probes_.HealthOf(target) : BackendHealth::kPending;
+    if (health == BackendHealth::kPassing && target.check.kind == SharedCheck::Kind::kHttp) {
+      passed_.emplace(one.member, one.service.id);
+    }
     if (health == BackendHealth::kPending) {
       stale.unverified.insert(absl::AsciiStrToLower(one.service.name));
     } else if (health != BackendHealth::kFailing) {
@@ -336,7 +352,8 @@ void StaleProber::Store() {
   for (const StoredInstance& one : instances_) {
     const MemberInfo* owner = OwnerIn(*view_, one.instance.member);
     if (owner != nullptr && owner->is_self) continue;
-    others.push_back({one.instance, policy_.IsRecent(one.instance), one.is_signed, one.is_reached});
+    others.push_back({one.instance, policy_.IsRecent(one.instance), one.is_signed, one.is_reached,
+                      passed_.contains({one.instance.member, one.instance.service.id})});
   }
   if (!others.empty()) next_store_ = updated_ + kStaleStorePause;
   file_.Save(others);

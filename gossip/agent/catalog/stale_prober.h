@@ -60,6 +60,7 @@ class StaleProber final : public Reconciler {
   void DropRestored(const ClusterState& state, Instant now);
   void ListInstances(const ClusterState& state);
   void MarkReachedInstances();
+  void ForgetPassesOfLiveMembers();
   bool IsReachedInView(const MemberAddress& address) const;
   std::set<std::string> ListKnownDead() const;
   // Sets the targets of the probes, and returns their results.
@@ -82,6 +83,8 @@ class StaleProber final : public Reconciler {
   // The members and IP addresses of the instances whose checks need a probe of their own.
   std::set<MemberAddress> reached_;
   std::set<MemberAddress> unreached_;
+  // The members and ids of the lost instances whose repeated checks this node has seen pass.
+  std::set<std::pair<std::string, std::string>> passed_;
   std::vector<StoredInstance> restored_;        // from the file, until their members return
   std::map<std::string, Instant> returned_at_;  // of those members
   Instant cut_off_until_;

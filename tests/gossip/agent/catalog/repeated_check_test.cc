@@ -69,6 +69,18 @@ TEST_F(RepeatedCheckTest, OneExtraCheckDecidesAloneButNotOneThatBeganEarlier) {
   EXPECT_EQ(After({503, 200}), "FF");
 }
 
+TEST_F(RepeatedCheckTest, ALoneFailureIsRetriedWithGrowingPausesAndOnePassEndsIt) {
+  check_.interval_ms = 30'000;
+  for (const int pause_s : {2, 4, 8, 16, 30}) {
+    const Instant asked = now_;
+    After({503});
+    EXPECT_EQ(state_.next_request(), asked + Duration::Seconds(pause_s));
+  }
+  EXPECT_EQ(After({200, 200}), "FP");
+  state_.Recheck();
+  EXPECT_EQ(After({503, 503, 200, 503}), "FFPP");
+}
+
 TEST_F(RepeatedCheckTest, AFlappingInstanceCausesAnExtraCheckAtMostEveryTwoSeconds) {
   check_.interval_ms = 30'000;
   After({200});

@@ -107,14 +107,15 @@ TEST_F(StalePolicyTest, ANewInstanceDoesNotReplaceOneWhoseMemberHasReturned) {
   EXPECT_EQ(After(StalePolicy::kStateWaitTime), "1?2?3?");
 }
 
-TEST_F(StalePolicyTest, OnlyAnInstanceThatBeginsToPassIsAReplacement) {
+TEST_F(StalePolicyTest, TheOfferChangesWhenALiveInstanceBeginsOrCeasesToPass) {
   FromPassingTo("xfp");
-  EXPECT_FALSE(policy_.HasReplacement(input_.instances[0]));
-  Set("xpp");
-  After({});
-  EXPECT_TRUE(policy_.HasReplacement(input_.instances[0]));
-  After({});
-  EXPECT_FALSE(policy_.HasReplacement(input_.instances[0]));
+  std::string changes;
+  for (const char* kinds : {"xfp", "xpp", "xpp", "xpd", "xfp", "xfp"}) {
+    Set(kinds);
+    After({});
+    changes += policy_.HasOfferChanged(input_.instances[0]) ? "+" : "-";
+  }
+  EXPECT_EQ(changes, "-+-++-");
 }
 
 TEST_F(StalePolicyTest, ACoveredInstanceHasOnlyItsExpiryAhead) {
@@ -202,7 +203,7 @@ TEST(LastServedFileTest, ValidatesInstancesAndProbesNoneFromAnOldFile) {
   StoredInstance drained{Backend(3, 'x')};
   probed.instance.service.tags = {"blue"};
   probed.instance.service.check = {SharedCheck::Kind::kHttp, 81, "/up", {204}, 500, 30'000, 1, 3};
-  probed.is_reached = true;
+  probed.is_reached = probed.has_passed = true;
   drained.instance.service.status = ServiceStatus::kDraining;
   LastServedFile(dir.path()).Save({});
   EXPECT_TRUE(std::filesystem::is_empty(dir.path()));
@@ -211,7 +212,7 @@ TEST(LastServedFileTest, ValidatesInstancesAndProbesNoneFromAnOldFile) {
   const std::string path = dir.File("last-served");
   std::filesystem::last_write_time(
       path, std::filesystem::last_write_time(path) - 2 * LastServedFile::kAgeMax);
-  probed.is_reached = probed.is_recent = foreign.is_recent = false;
+  probed.is_reached = probed.has_passed = probed.is_recent = foreign.is_recent = false;
   EXPECT_THAT(LastServedFile(dir.path()).Load(), ElementsAre(probed, foreign, drained));
 }
 
