@@ -1,4 +1,4 @@
-"""The clusters of the scenarios. Each has three nodes in network namespaces, with default timers."""
+"""The scenarios' clusters. Each has three nodes in network namespaces, with default timers."""
 
 # mypy: allow-untyped-calls
 

@@ -124,7 +124,7 @@ def _backend(cluster: deployments.Hosts, host: int, meter: Meter) -> Iterator[No
         def log_message(self, *_: Any) -> None:
             pass
 
-    address = (cluster.network.ip(host), _BACKEND_PORT)
+    address = (cluster.host(host).address, _BACKEND_PORT)
     with cluster.network.call_at(host, lambda: socketserver.TCPServer(address, Handler)) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         meter.totals.append(lambda: {Count.BACKEND_REQUESTS: len(requests)})
