@@ -15,11 +15,7 @@ _WARNINGS = [
     "-Wno-unknown-warning-option",
     # Debian's Abseil includes <ciso646>, which has a #warning in GCC 16.
     "-Wno-cpp",
-] + select({
-    # GCC 12 sees overlaps in std::string::insert where there are none (its bug 105651).
-    "//tools:optimised": ["-Wno-restrict"],
-    "//conditions:default": [],
-})
+]
 
 # For a build inside another project.
 _EMBEDDED = [
@@ -42,7 +38,7 @@ SOTTO_COPTS = ["-ffunction-sections"] + (
 )
 
 # For the core, which simulations run through millions of steps: optimised in every build.
-SOTTO_CORE_COPTS = SOTTO_COPTS + ["-Wno-restrict"] + select({
+SOTTO_CORE_COPTS = SOTTO_COPTS + select({
     "//tools:optimised": ["-O2"],
     "//conditions:default": ["-O1"],
 })

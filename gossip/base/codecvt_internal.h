@@ -36,9 +36,7 @@ inline Character FirstOf(std::string_view text) {
   std::mbstate_t state = {};
   Utf8Converter<char32_t>().in(state, text.data(), text.data() + text.size(), read, &code,
                                &code + 1, written);
-  // Before version 14, libstdc++ accepts surrogates.
-  const bool is_surrogate = code >= 0xd800 && code < 0xe000;
-  if (written == &code || is_surrogate) return {kStrayByte, text.substr(0, 1)};
+  if (written == &code) return {kStrayByte, text.substr(0, 1)};
   return {code, {text.data(), read}};
 }
 

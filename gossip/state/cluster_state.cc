@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -45,18 +46,7 @@ bool IsUsableHere(const Endpoint& address, const StateDocument& owner) {
   return owner.is_self || scope == AddressScope::kRoutable || scope == ScopeOf(owner.address);
 }
 
-// Not a std::ranges::subrange, which clang 14 cannot compile with GCC 12's library.
-struct ServiceRecords {
-  StateEntries::const_iterator first;
-  StateEntries::const_iterator last;
-  auto begin() const { return first; }
-  auto end() const { return last; }
-  bool operator==(const ServiceRecords& other) const {
-    return std::equal(first, last, other.first, other.last);
-  }
-};
-
-ServiceRecords ServiceRecordsIn(const StateEntries& entries) {
+std::ranges::subrange<StateEntries::const_iterator> ServiceRecordsIn(const StateEntries& entries) {
   const auto first = entries.lower_bound(kServiceKeyPrefix);
   const auto last = std::find_if(first, entries.end(), [](const auto& entry) {
     return !entry.first.starts_with(kServiceKeyPrefix);
@@ -67,7 +57,7 @@ ServiceRecords ServiceRecordsIn(const StateEntries& entries) {
 bool HaveSameInstances(const StateDocument& a, const StateDocument& b) {
   return a.entries && b.entries && a.visible == b.visible && a.is_self == b.is_self &&
          a.member_state == b.member_state && a.address == b.address &&
-         ServiceRecordsIn(*a.entries) == ServiceRecordsIn(*b.entries);
+         std::ranges::equal(ServiceRecordsIn(*a.entries), ServiceRecordsIn(*b.entries));
 }
 
 // Skips invalid records, unusable addresses, and records beyond the limit. It reuses the pointer of

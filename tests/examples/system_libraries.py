@@ -61,8 +61,9 @@ class SystemLibraries(unittest.TestCase):
         self.tree = f"{self.work}/tree"
         for directory in ("tools/bazel", "tools/deps"):
             shutil.copytree(f"{ROOT}/{directory}", f"{self.tree}/{directory}")
-        for name in ("MODULE.bazel", "WORKSPACE", ".bazeliskrc"):
-            shutil.copy(f"{ROOT}/{name}", self.tree)
+        for name in ("MODULE.bazel", "WORKSPACE", ".bazeliskrc", "tools/BUILD.bazel",
+                     "tools/compiler", "tools/compiler_check.cc"):
+            shutil.copy(f"{ROOT}/{name}", f"{self.tree}/{name}")
         write(f"{self.tree}/BUILD.bazel", BUILD)
         self.bazel = self.enterContext(Bazel(self.tree))
 
@@ -76,15 +77,15 @@ class SystemLibraries(unittest.TestCase):
         return set()
 
     def test_one_error_lists_all_missing_libraries_until_they_are_installed(self) -> None:
-        include = pathlib.Path(self.work, "include")
-        include.mkdir()
+        include = pathlib.Path(self.work, "sysroot/usr/include")
+        include.mkdir(parents=True)
 
         def install(*names: str) -> None:
             for name in names:
                 (include / name).symlink_to(f"/usr/include/{name}")
 
         install(*set(os.listdir("/usr/include")) - {"gtest", "kainjow", "ldns"})
-        write(f"{self.work}/gcc", f'#!/bin/sh\nexec gcc -nostdinc -isystem {include} "$@"\n')
+        write(f"{self.work}/gcc", f'#!/bin/sh\nexec gcc --sysroot={self.work}/sysroot "$@"\n')
         os.chmod(f"{self.work}/gcc", 0o755)
         self.bazel.set(f"build --repo_env=CC={self.work}/gcc\n")
         self.assertEqual(self.missing_for("absl"),
@@ -94,6 +95,10 @@ class SystemLibraries(unittest.TestCase):
         self.assertEqual(self.missing_for("gtest"), {"libgtest-dev"})
         install("gtest")
         self.assertEqual(self.missing_for("gtest"), set())
+
+    def test_an_old_compiler_is_refused(self) -> None:
+        self.bazel.set("build --repo_env=CC=/usr/bin/gcc\n")  # Debian's
+        self.assertEqual(self.missing_for("absl"), {"tools/setup"})
 
     def test_pkg_config_selects_a_library_in_another_prefix(self) -> None:
         prefix = f"{self.work}/prefix"
@@ -119,6 +124,11 @@ class Embedder(unittest.TestCase):
         write(f"{work}/app/BUILD.bazel", EMBEDDER_BUILD)
         self.bazel = self.enterContext(Bazel(f"{work}/app"))
         self.bazel.set(from_the_page("", "--host_cxxopt"))
+
+    def test_an_old_compiler_is_refused(self) -> None:
+        self.bazel.set("build --repo_env=CC=/usr/bin/gcc\n")  # Debian's
+        with self.assertRaisesRegex(Failure, "sotto needs GCC 16 or clang 22"):
+            self.bazel("build", "@sotto//gossip/base")
 
     def test_each_flag_replaces_a_library_that_need_not_be_installed(self) -> None:
         self.bazel.set("build --repo_env=PKG_CONFIG_LIBDIR=/nonexistent\n")

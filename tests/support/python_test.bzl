@@ -1,12 +1,13 @@
 """Runs a file of Python unittest cases, and reports each case to Bazel."""
 
-load("@sotto_system//:found.bzl", "PYTHON")
+load("@sotto_system//:found.bzl", "COMPILERS", "PYTHON")
 load(":command_test.bzl", "command_test", "suite_tags")
 
 PROGRAMS = ["//cmd/sotto", "//cmd/sottod"]
 
 _RUN = """\
 export SOTTO_BIN="$PWD/cmd" PYTHONDONTWRITEBYTECODE=1
+export PATH="{compilers}$PATH"
 {enter}
 exec {python} tests/support/run_unittest.py {source}"""
 
@@ -34,6 +35,7 @@ def python_test(
         name = name,
         size = size,
         command = _RUN.format(
+            compilers = COMPILERS + ":" if COMPILERS else "",
             enter = 'cd "$(dirname "$(realpath WORKSPACE)")"' if reads_whole_tree else "",
             python = PYTHON,
             source = src.lstrip("/").replace(":", "/"),

@@ -5,7 +5,6 @@ SOTTO_BIN names a directory with the layout of bazel-bin/cmd.
 
 import os
 import pathlib
-import re
 import subprocess
 
 # Symbolic links are not resolved, because they lead out of Bazel's runfiles tree.
@@ -19,7 +18,5 @@ def program(name: str) -> str:
 
 
 def clang() -> str:
-    """The clang++ that tools/setup installs on this system."""
-    packages = subprocess.check_output([ROOT / "tools/setup", "--list"], text=True)
-    version: str = re.findall(r"^clang-(\d+)$", packages, re.M)[0]
-    return f"clang++-{version}"
+    """The clang++ that tools/setup installs, set up for GCC's C++ library."""
+    return subprocess.check_output([ROOT / "tools/compiler"], text=True).strip() + "/clang++"

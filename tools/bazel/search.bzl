@@ -3,6 +3,10 @@
 # The environment variables that can change the result.
 SEARCH_VARIABLES = ["CC", "PATH", "PKG_CONFIG_LIBDIR", "PKG_CONFIG_PATH"]
 
+IS_EMBEDDED = Label("//tools/bazel:search.bzl").workspace_root
+
+LLVM = "/usr/lib/llvm-22/bin"
+
 def _dependency(name, package, module = None, headers = [], library = None, only_tests = False):
     """Describes a library or a program.
 
@@ -62,6 +66,8 @@ _LIBRARIES = {
     "gmock": _dependency("GoogleMock", "libgmock-dev", "gmock", ["gmock/gmock.h"], None, True),
 }
 
+_NO_COMPILER = "GCC 16, or clang 22 with GCC 16's library, instead of %s"
+
 def pkg_config(context, *arguments):
     """The words that pkg-config prints. There are none if it fails or is not installed."""
     program = context.which("pkg-config")
@@ -82,12 +88,34 @@ def find_protoc(context):
             return prefix + "/bin/protoc"
     return context.which("protoc")
 
-def find_clang(context):
-    """The path of the clang that tools/setup installs, or None. It yields to the variable CC."""
+def find_commands(context):
+    """The directory of tools/compiler's commands, or None. An embedder has its own toolchain."""
+    if IS_EMBEDDED:
+        return None
+    result = context.execute([context.path(Label("//tools:compiler"))])
+    return result.stdout.strip() if result.return_code == 0 else None
 
-    # Not the link in /usr/bin: clang's configuration file, which selects the C++ library, is here.
-    path = "/usr/lib/llvm-22/bin/clang"
-    return path if not context.os.environ.get("CC") and context.path(path).exists else None
+def _own_command(context, name):
+    """The command of tools/compiler, if sotto selects the toolchain. It yields to the variable CC."""
+
+    # Current versions ignore --crosstool_top. Debian's Bazel 4 reports no version, and Bzlmod gives
+    # each repository a prefix.
+    is_bazel_4 = native.bazel_version[:2] in ["", "4."] and context.name.startswith("sotto_")
+    commands = find_commands(context) if is_bazel_4 and not context.os.environ.get("CC") else None
+    return commands + "/" + name if commands else None
+
+def find_compiler(context):
+    """The compiler of each build that does not select clang."""
+    return _own_command(context, "gcc") or context.os.environ.get("CC", "").strip() or "gcc"
+
+def find_clang(context):
+    """The clang that tools/setup installs, set up for GCC's C++ library, or None."""
+    return _own_command(context, "clang") if context.path(LLVM + "/clang").exists else None
+
+def is_current(context, compiler):
+    """Whether the compiler runs, and tools/compiler_check.cc accepts it."""
+    check = context.path(Label("//tools:compiler_check.cc"))
+    return context.execute([compiler, "-E", check, "-o", "/dev/null"]).return_code == 0
 
 def find_python(context):
     """Returns an interpreter or None, and whether it has the module that the tests need."""
@@ -160,16 +188,13 @@ def _has_header(context, library, include_dirs):
         for header in library.headers
     ])
 
-def _compiler(context):
-    return context.os.environ.get("CC", "").strip() or "gcc"
-
 def find_directories(context):
     """Maps the key of each library to a struct of its include_dirs and library_dirs.
 
     A library also gets the directories of another one, if those contain its header. That finds
     Boost, which has no .pc file. It also keeps two sources from seeing different copies.
     """
-    visible = _visible_libraries(context, _compiler(context), []) or []
+    visible = _visible_libraries(context, find_compiler(context), []) or []
     own = {key: _extra_directories(context, one, visible) for key, one in _LIBRARIES.items()}
     return {
         key: _merge([
@@ -182,13 +207,13 @@ def find_directories(context):
 
 def find_missing(context):
     """The dependencies that the system lacks."""
-    compiler = _compiler(context)
+    compiler = find_compiler(context)
     extra = _merge(find_directories(context).values())
     visible = _visible_libraries(context, compiler, extra.include_dirs)
     python, has_xmlrunner = find_python(context)
 
     missing = [dependency for found, dependency in [
-        (visible != None, _dependency("the C++ compiler " + compiler, "g++")),
+        (is_current(context, compiler), _dependency(_NO_COMPILER % compiler, "tools/setup")),
         (context.which("pkg-config"), _dependency("pkg-config", "pkgconf")),
         (find_protoc(context), _dependency("protoc", "protobuf-compiler")),
         (python, _dependency("Python 3", "python3", only_tests = True)),

@@ -2,8 +2,10 @@
 
 load(
     ":search.bzl",
+    "IS_EMBEDDED",
     "SEARCH_VARIABLES",
     "find_clang",
+    "find_commands",
     "find_directories",
     "find_missing",
     "find_protoc",
@@ -27,19 +29,19 @@ _MISSING = """sotto cannot be built, because these dependencies were not found:
   %s
 Install them with their development files, or add the directory of their .pc files to
 PKG_CONFIG_PATH. Then run `bazel shutdown`. On Debian, run `tools/setup check` instead.
+For the compiler, run `export PATH=$(tools/compiler --install)`, or set CC.
 See sotto's docs/building.md."""
 
 _NO_ABSEIL = """sotto needs Abseil, but pkg-config is missing or does not find it.
 Select your own Abseil with --@sotto//tools/deps:absl=LABEL. Or install both (Debian: libabsl-dev
 and pkgconf), and run `bazel shutdown`. See sotto's docs/library-build.md."""
 
-_IS_EMBEDDED = Label("//tools/bazel:system.bzl").workspace_root
-
 _FOUND = """\
 ABSEIL_ERROR = %r
 ABSEIL_LINKOPTS = %r
 CHOSEN = %r
 CLANG = %r
+COMPILERS = %r
 PYTHON = %r
 SEARCH_PATHS = %r
 """
@@ -82,7 +84,8 @@ proto_lang_toolchain(
 )
 """
 
-def _describe(missing, other_lines = []):
+def describe_missing(missing, other_lines = []):
+    """The error message for a result of find_missing."""
     return _MISSING % "\n  ".join(other_lines + [
         "%s (Debian 12: %s)%s" % (one.name, one.package, ", for tests" if one.only_tests else "")
         for one in missing
@@ -114,25 +117,24 @@ def _system_libraries_impl(context):
     protobuf_flags = pkg_config(context, "--static", "--libs-only-l", "protobuf")
 
     # An embedder may replace both libraries, but a repository rule cannot read build flags.
-    if not _IS_EMBEDDED and not (flags and protobuf_flags):
-        fail(_describe(find_missing(context), ["the .pc files of Abseil or protobuf"]))
+    if not IS_EMBEDDED and not (flags and protobuf_flags):
+        fail(describe_missing(find_missing(context), ["the .pc files of Abseil or protobuf"]))
     abseil = sorted({flag: True for flag in flags + protobuf_flags if flag.startswith("-labsl_")})
     search_paths = _define_search_paths(context)
 
-    # Current versions ignore --crosstool_top. Debian's Bazel 4 reports no version, and Bzlmod gives
-    # the repository another name. Only headers in the default directories are precompiled.
-    is_bazel_4 = native.bazel_version[:2] in ["", "4."] and context.name == "sotto_system"
-    may_use_clang = is_bazel_4 and not _IS_EMBEDDED and not search_paths.has_includes
+    # Only headers in the default directories are precompiled.
+    clang = None if search_paths.has_includes else find_clang(context)
 
     # Only sotto's own tests need Python.
-    python = None if _IS_EMBEDDED else find_python(context)[0]
+    python = None if IS_EMBEDDED else find_python(context)[0]
 
     # A dependency on another repository lengthens every compile command, so it is added on demand.
     context.file("found.bzl", _FOUND % (
         None if flags else _NO_ABSEIL,
         abseil,
         context.attr.chosen,
-        find_clang(context) if may_use_clang else None,
+        clang,
+        find_commands(context),
         _escape(python or "python3"),
         {key: "@sotto_system//:" + key for key in search_paths.keys},
     ))
@@ -147,9 +149,9 @@ system_libraries = repository_rule(
 
 def _system_check_impl(context):
     # No target of an embedder needs the check, but `bazel vendor` fetches every repository.
-    missing = [] if _IS_EMBEDDED else find_missing(context)
+    missing = [] if IS_EMBEDDED else find_missing(context)
     if any([context.attr.tests or not one.only_tests for one in missing]):
-        fail(_describe(missing))
+        fail(describe_missing(missing))
     context.file("BUILD.bazel", _BUILD_START + 'filegroup(name = "passed")\n')
 
 # Bazel fetches a repository only for a target that needs it.

@@ -30,7 +30,7 @@ def _precompiled_header_impl(ctx):
     # The headers go to standard input, because clang would record their paths in the sandbox.
     # Bazel compares the contents of the inputs, so clang must not compare their times.
     ctx.actions.run_shell(
-        command = 'cat %s | "$@" -xc++-header - -o %s' % (headers, output.path),
+        command = 'cat %s | "$@" -c -xc++-header - -o %s' % (headers, output.path),
         arguments = [cc_common.get_tool_for_action(**action)] + flags +
                     ["-Wno-cpp", "-fpch-instantiate-templates", "-Xclang", "-fno-pch-timestamp"],
         inputs = depset(ctx.files.headers + ctx.files.inputs, transitive = [toolchain.all_files]),
@@ -54,7 +54,7 @@ _precompiled_header = rule(
 
 def clang_targets():
     """Defines `toolchain`, which .bazelrc names, and the precompiled headers `base` and `test`."""
-    default = "@bazel_tools//tools/cpp:toolchain"
+    default = "@sotto_gcc//:toolchain"
     if not CLANG:
         native.alias(name = "toolchain", actual = default, tags = ["manual"])
         return

@@ -94,8 +94,8 @@ def version_of(program: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(r"(\d+)\.(\d+)\.\d+", text)[0]))
 
 
-@unittest.skipIf(version_of("cmake") < (4, 4) or version_of("c++") < (16, 0),
-                 "needs CMake 4.4 and GCC 16, which Debian lacks; see docs/building.md")
+@unittest.skipIf(version_of("cmake") < (4, 4),
+                 "needs CMake 4.4, which Debian lacks; see docs/building.md")
 class CMake(unittest.TestCase):
     def test_the_libraries_have_the_sources_of_the_bazel_build(self) -> None:
         self.assertIn("gossip/agent/agent.cc", cmake_sources("sotto_library"))
@@ -156,7 +156,14 @@ class CMake(unittest.TestCase):
     def test_an_older_compiler_is_refused_with_advice(self) -> None:
         done = configure(ROOT, "older", "-DCMAKE_CXX_COMPILER=/usr/bin/g++")  # Debian's
         self.assertNotEqual(done.returncode, 0)
-        self.assertIn("sotto needs GCC 16 or clang 22", done.stderr)
+        self.assertIn("sotto needs GCC 16 or clang 22", " ".join(done.stderr.split()))
+
+    def test_clang_with_an_older_library_is_refused_with_advice(self) -> None:
+        libgcc = subprocess.check_output(["/usr/bin/gcc", "-print-libgcc-file-name"], text=True)
+        done = configure(ROOT, "older-library", "-DCMAKE_CXX_COMPILER=clang++",
+                         f"-DCMAKE_CXX_FLAGS=--gcc-install-dir={os.path.dirname(libgcc)}")
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("sotto needs the libstdc++ of GCC 16", " ".join(done.stderr.split()))
 
     def test_one_error_lists_all_missing_dependencies(self) -> None:
         done = configure(ROOT, "missing", "-DCMAKE_DISABLE_FIND_PACKAGE_absl=ON",

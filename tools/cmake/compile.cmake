@@ -1,11 +1,15 @@
 # How sotto's sources are found and compiled. tools/library.bzl is the counterpart for Bazel.
 
-set(sotto_minimum_GNU 16)
-set(sotto_minimum_Clang 22)
-if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${sotto_minimum_${CMAKE_CXX_COMPILER_ID}}")
-  message(FATAL_ERROR "sotto needs GCC 16 or clang 22, but ${CMAKE_CXX_COMPILER} has version "
-    "${CMAKE_CXX_COMPILER_VERSION}. Select another compiler with -DCMAKE_CXX_COMPILER.")
-endif()
+block()
+  set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
+  try_compile(is_current SOURCES "${PROJECT_SOURCE_DIR}/tools/compiler_check.cc" NO_CACHE
+    OUTPUT_VARIABLE output)
+  if(NOT is_current)
+    string(REGEX MATCH "sotto needs [^\"]*" reason "${output}")
+    message(FATAL_ERROR "${CMAKE_CXX_COMPILER} ${CMAKE_CXX_COMPILER_VERSION} cannot build sotto. "
+      "${reason} Select another compiler with -DCMAKE_CXX_COMPILER.")
+  endif()
+endblock()
 
 set(sotto_flags_fastbuild "")
 set(sotto_flags_opt -O2 -DNDEBUG)

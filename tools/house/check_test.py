@@ -33,6 +33,7 @@ class Check(unittest.TestCase):
             self.write(path, (ROOT / path).read_text())
         self.write("tools/lint", SHELL + "echo 3 passed, 0 failed, 0 skipped\n")
         self.write("tools/container", "#!/bin/sh\nexit 1\n")  # see container_test.py
+        self.write("tools/compiler", '#!/bin/sh\necho "$PATH"\n')  # see compiler_test.py
         self.write("tests/fuzz/mock_test.cc", "")
         self.write("bin/git", SHELL + "echo 1\n")
         self.write("bin/bazel", BAZEL)

@@ -38,6 +38,8 @@ class Container(unittest.TestCase):
         for path in COPIED:
             (self.tree / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / path, self.tree / path)
+        (self.tree / "tools/compiler").write_text('#!/bin/sh\necho "$PATH"\n')
+        (self.tree / "tools/compiler").chmod(0o755)
         self.bin.mkdir()
         for name in REAL:
             (self.bin / name).symlink_to(shutil.which(name))

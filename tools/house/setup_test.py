@@ -1,18 +1,19 @@
 """Tests of tools/setup, with sudo, apt-get and dpkg-query of their own: nothing is installed."""
 
 import os
+import pathlib
 import pty
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import unittest
 
 SETUP = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "setup")
 
 # What the script takes from the machine; all else, sudo above all, is a fake or is not there.
-REAL = ("bash", "cat", "chmod", "env", "grep", "mktemp", "realpath", "rm", "sed", "tail")
+REAL = ("bash", "cat", "chmod", "dirname", "env", "gcc", "grep", "ln", "mkdir", "mktemp", "mv",
+        "realpath", "rm", "sed", "sha256sum", "tail")
 
 FAKES = {
     "id": 'if [ -n "${FAKE_ROOT:-}" ]; then echo 0; else echo 1000; fi\n',
@@ -34,7 +35,7 @@ case "$1" in
   -n) exit 1 ;;
   -v) read -r password </dev/tty; [ "$password" = right ]; exit ;;
 esac
-FAKE_ROOT=1 exec "$@"
+SUDO_UID=1000 FAKE_ROOT=1 exec "$@"
 """,
 }
 
@@ -51,7 +52,8 @@ class Setup(unittest.TestCase):
             self.write(name, "#!/bin/bash\n" + text)
             os.chmod(os.path.join(self.folder, name), 0o755)
         self.write("absent", "libpq-dev\nlibabsl-dev\n")
-        self.env = {"PATH": self.folder, "FAKE": self.folder, "TMPDIR": self.folder}
+        self.env = {"PATH": self.folder, "FAKE": self.folder, "TMPDIR": self.folder,
+                    "HOME": self.folder}
 
     def write(self, name: str, text: str) -> None:
         with open(os.path.join(self.folder, name), "w", encoding="utf-8") as file:
@@ -115,15 +117,9 @@ class Setup(unittest.TestCase):
         self.assertLess(ci | release, everything)
         self.assertLessEqual({"flake8", "mypy", "lintian", "debhelper"}, ci - check)
 
-    def test_the_ci_set_has_every_compiler_that_the_examples_use(self) -> None:
-        compilers = subprocess.run(
-            [sys.executable, "-B", "-c", "import out_of_tree; print(out_of_tree.VARIANTS)"],
-            cwd=os.path.join(os.path.dirname(SETUP), "../tests/examples"), check=True, text=True,
-            stdout=subprocess.PIPE).stdout
-        versions = set(re.findall(r"'clang\+\+-(\d+)'", compilers))
-        self.assertTrue(versions)
-        self.assertLessEqual({f"clang-{version}" for version in versions},
-                             set(self.run_setup("ci", "--list")[1].split()))
+    def test_the_ci_set_has_the_clang_that_the_examples_use(self) -> None:
+        version, = re.findall(r"llvm-(\d+)", pathlib.Path(SETUP).with_name("compiler").read_text())
+        self.assertIn(f"clang-{version}", self.run_setup("ci", "--list")[1].split())
 
     def test_what_is_missing_is_told_of_the_set_alone(self) -> None:
         self.assertEqual(self.run_setup("build", "--missing"), (1, "libabsl-dev\nlibpq-dev\n"))

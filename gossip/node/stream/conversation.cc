@@ -309,7 +309,6 @@ awaitable<absl::Status> Conversation::Open(std::chrono::seconds handshake_timeou
   const auto released =
       parts_->context.cache().AddCertificate(channel_->peer().certificate, UnixSeconds());
   Preamble theirs;
-  // Not in one expression: GCC 12 awaits both.
   if (is_server_) {
     status = co_await OpenAsServer(&theirs);
   } else {

@@ -1,27 +1,53 @@
-"""The repositories for unoptimised builds with clang (tools/clang/BUILD.bazel).
+"""The repositories of the compilers, which tools/clang/targets.bzl selects from.
 
-They need Bazel 4, and only a build that selects clang fetches them.
+They need Bazel 4, and only a build that selects one fetches it.
 """
 
 load("@bazel_tools//tools/cpp:cc_configure.bzl", "cc_autoconf_impl")
-load(":search.bzl", "SEARCH_VARIABLES", "find_clang")
+load(
+    ":search.bzl",
+    "LLVM",
+    "SEARCH_VARIABLES",
+    "find_clang",
+    "find_compiler",
+    "find_missing",
+    "is_current",
+)
+load(":system.bzl", "describe_missing")
+
+def _default_toolchain_impl(context):
+    compiler = find_compiler(context)
+
+    # Bazel would keep a toolchain with the old compiler after tools/setup has installed a new one.
+    if not is_current(context, compiler):
+        fail(describe_missing(find_missing(context)))
+    cc_autoconf_impl(context, {"gcc": context.which(compiler) if "/" not in compiler else compiler})
+
+_default_toolchain = repository_rule(
+    implementation = _default_toolchain_impl,
+    doc = "Defines `toolchain` for GCC 16, or for the compiler that CC names.",
+    environ = SEARCH_VARIABLES,
+    local = True,
+)
 
 def _clang_toolchain_impl(context):
-    cc_autoconf_impl(context, {"gcc": find_clang(context)})
+    clang = find_clang(context)
+    if not clang:
+        fail("This build needs clang 22 and GCC 16. Run `tools/setup`, and do not set CC.")
+    cc_autoconf_impl(context, {"gcc": clang})
 
     # clang reports the std::aligned_storage inside Debian's Beast. GCC still checks sotto's code.
     flags = "cxx_flags = ["
     build = context.read("BUILD").replace(flags, flags + '"-Wno-deprecated-declarations", ')
 
     # lld links three times as fast as gold, which Bazel selects.
-    lld = context.path(find_clang(context)).dirname.get_child("ld.lld")
-    if lld.exists:
-        build = build.replace("-fuse-ld=/usr/bin/ld.gold", "-fuse-ld=%s" % lld)
+    if context.path(LLVM + "/ld.lld").exists:
+        build = build.replace("-fuse-ld=/usr/bin/ld.gold", "-fuse-ld=%s/ld.lld" % LLVM)
     context.file("BUILD", build)
 
 _clang_toolchain = repository_rule(
     implementation = _clang_toolchain_impl,
-    doc = "Defines `toolchain`, as Bazel does for the default compiler.",
+    doc = "Defines `toolchain` for clang with GCC's C++ library.",
     environ = SEARCH_VARIABLES,
     local = True,  # so that a restart finds lld
 )
@@ -40,7 +66,7 @@ def _header_inputs_impl(context):
 
     # With -MG, a missing header is left to the build, whose error names the package.
     result = context.execute([clang, "-std=c++23", "-xc++", "-M", "-MG", header])
-    words = result.stdout.replace("\n", " ").split(" ") + [clang]
+    words = result.stdout.replace("\n", " ").split(" ") + [LLVM + "/clang"]
     paths = [context.path(word) for word in words if word.startswith("/") and word != str(header)]
     for path in depset([str(path.realpath) for path in paths if path.exists]).to_list():
         context.symlink(path, "system" + path)
@@ -54,8 +80,9 @@ _header_inputs = repository_rule(
     local = True,
 )
 
-def clang_repositories():
-    """The tests have their own repository, because GoogleTest can be installed later."""
+def toolchain_repositories():
+    """The tests' header has its own repository, because GoogleTest can be installed later."""
+    _default_toolchain(name = "sotto_gcc")
     _clang_toolchain(name = "sotto_clang")
     for name in ["base", "test"]:
         header = "//tools/clang:%s_internal.h" % name
