@@ -15,8 +15,8 @@ import tempfile
 import urllib.parse
 from typing import Iterable, NamedTuple
 
-from package.machine import (Machine, cache_directory, offered_versions, output, publish,
-                             with_debian_13)
+from package.machine import (Machine, cache_directory, gcc_version, offered_versions, output,
+                             publish, with_debian_13)
 from package.prefix import PrefixError
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
@@ -44,18 +44,24 @@ LIBRARIES = (
     Component("SQLite", "libsqlite3-dev", ("sqlite3",)),
     Component("toml++", "libtomlplusplus-dev"),
 )
-_LIBSTDCXX = Component("libstdc++", "libstdc++-12-dev")
-IN_PROGRAMS = (*LIBRARIES, _LIBSTDCXX)
 _ONLY_IN_IMAGE = (Component("glibc", "libc6"), Component("libgcc", "libgcc-s1"),
                   Component("libmnl", "libmnl0"))
-IN_IMAGE = (*IN_PROGRAMS, *_ONLY_IN_IMAGE)
+IN_IMAGE = (*LIBRARIES, *_ONLY_IN_IMAGE)
 # Debian 13's libcrypto.a refers to these. Debian 12's does not.
 _OPENSSL_NEEDS = (Component("zlib", "zlib1g-dev", ("z",)),
                   Component("Zstandard", "libzstd-dev", ("zstd",)))
 
 # Of the database clients, only headers are used. libc-bin has the image's locale.
 SYSROOT_PACKAGES = (*(library.package for library in LIBRARIES), "libpq-dev", "libmariadb-dev",
-                    "libmnl0", "libc6", "libc-bin", "libgcc-s1")
+                    "libmnl0", "libc6", "libc6-dev", "linux-libc-dev", "libc-bin", "libgcc-s1")
+
+# This library comes with the compiler, so it is no Debian package.
+_LIBSTDCXX_NOTICE = """\
+Copyright (C) Free Software Foundation, Inc.
+The licence is the GNU General Public License, version 3 (/usr/share/common-licenses/GPL-3), with
+the GCC Runtime Library Exception 3.1 (https://www.gnu.org/licenses/gcc-exception-3.1.html).
+The source is part of GCC, at https://gcc.gnu.org/.
+"""
 
 
 def for_release(machine: Machine) -> Machine:
@@ -71,8 +77,30 @@ def _debian_release(machine: Machine, component: Component) -> str:
     return "13" if machine.is_from_debian_13(component.package) else "12"
 
 
+def _libstdcxx(machine: Machine) -> str:
+    return os.path.realpath(output(machine.compiler, "-print-file-name=libstdc++.a"))
+
+
+def libstdcxx_options(machine: Machine) -> list[str]:
+    """Link options for a program that needs no file of the compiler at run time."""
+    archive = _libstdcxx(machine)
+    digest = hashlib.sha256(f"{machine.compiler} {archive} {gcc_version()}".encode())
+    directory = f"{cache_directory()}/libstdc++-{digest.hexdigest()[:12]}"
+    if not os.path.isdir(directory):
+        partial = tempfile.mkdtemp(dir=cache_directory())
+        os.symlink(archive, f"{partial}/libstdc++.a")
+        if not machine.root:
+            # conda-forge's GCC adds a library search path to the link command that is built in.
+            command, = re.findall(r"^\*link_command:\n.*", output(machine.compiler, "-dumpspecs"),
+                                  re.M)
+            with open(f"{partial}/specs", "w", encoding="utf-8") as specs:
+                specs.write(command + "\n")
+        publish(partial, directory)
+    return [f"-L{directory}", *([] if machine.root else [f"-specs={directory}/specs"])]
+
+
 def _archives(machine: Machine) -> list[str]:
-    found = [os.path.realpath(output(machine.compiler, "-print-file-name=libstdc++.a"))]
+    found = [_libstdcxx(machine)]
     for library in _with_dependencies(machine, LIBRARIES):
         root = machine.overlay if machine.is_from_debian_13(library.package) else machine.root
         directory = glob.escape(f"{root}/usr/lib/{machine.triplet}")
@@ -92,8 +120,9 @@ def link_options(machine: Machine) -> list[str]:
     for path in (*archives, _RUNTIME, __file__):
         with open(path, "rb") as file:
             digest.update(hashlib.file_digest(file, "sha256").digest())
-    versions = "".join(f"{one.name} {machine.version_of(_package(machine, one))}\n"
-                       for one in _with_dependencies(machine, IN_PROGRAMS))
+    versions = "".join(f"{one.name} {machine.version_of(one.package)}\n"
+                       for one in _with_dependencies(machine, LIBRARIES))
+    versions += f"libstdc++ {gcc_version()}\n"
     digest.update((machine.root + machine.overlay + versions).encode())
     directory = f"{cache_directory()}/link-{machine.architecture}-{digest.hexdigest()[:12]}"
     if not os.path.isdir(directory):
@@ -109,7 +138,8 @@ def link_options(machine: Machine) -> list[str]:
             script.write("GROUP(" + " ".join(f'"{path}"' for path in archives) + ")\n")
         publish(partial, directory)
     return [f"-L{directory}", f"{directory}/runtime.o", f"{directory}/archives", "-lm",
-            f"-Wl,--version-script={directory}/exports", "-Wl,--gc-sections"]
+            f"-Wl,--version-script={directory}/exports", "-Wl,--gc-sections",
+            *libstdcxx_options(machine)]
 
 
 def bazel_flags(machine: Machine) -> list[str]:
@@ -130,24 +160,18 @@ def _copyright(machine: Machine, component: Component) -> str:
     return paragraph
 
 
-def _package(machine: Machine, component: Component) -> str:
-    if machine.root and component == _LIBSTDCXX:  # of the cross compiler
-        return f"{component.package}-{machine.architecture}-cross"
-    return component.package
-
-
 def _title(machine: Machine, component: Component) -> str:
-    package = _package(machine, component)
-    return (f"{component.name} (Debian {_debian_release(machine, component)} package {package} "
-            f"{machine.version_of(package)})")
+    return (f"{component.name} (Debian {_debian_release(machine, component)} package "
+            f"{component.package} {machine.version_of(component.package)})")
 
 
 def check_current(machines: Iterable[Machine]) -> None:
     """Raises PrefixError if Debian has a newer version of a bundled library."""
     # Sysroots and overlays are downloaded for each release, so only installed packages can be old.
-    used = {package: machine.version_of(package) for machine in machines for one in IN_IMAGE
-            if not machine.is_from_debian_13(one.package)
-            if (package := _package(machine, one)) not in SYSROOT_PACKAGES or not machine.root}
+    used = {one.package: machine.version_of(one.package) for machine in machines
+            for one in IN_IMAGE if not machine.root and not machine.is_from_debian_13(one.package)}
+    if not used:
+        return
     outdated = {name: version for name, version in sorted(offered_versions(used).items())
                 if subprocess.run(["dpkg", "--compare-versions", used[name], "lt", version],
                                   check=False).returncode == 0}
@@ -161,7 +185,7 @@ def check_current(machines: Iterable[Machine]) -> None:
 
 def _source_properties(name: str, version: str) -> list[dict[str, str]]:
     """Trivy ignores the purl's source package, and reads these instead."""
-    epoch, _, version = re.sub(r"(\+b|cross)\d+$", "", version).rpartition(":")
+    epoch, _, version = re.sub(r"\+b\d+$", "", version).rpartition(":")
     upstream, _, revision = version.rpartition("-") if "-" in version else (version, "", "")
     values = {"SrcName": name, "SrcEpoch": epoch, "SrcVersion": upstream, "SrcRelease": revision}
     return [{"name": f"aquasecurity:trivy:{key}", "value": value}
@@ -178,9 +202,9 @@ def sboms(machine: Machine, release: str) -> dict[str, bytes]:
 
 def _compiler(machine: Machine) -> dict[str, str]:
     """The compiler of sotto's own code. Debian has compiled the bundled archives."""
-    return {"type": "application", "name": "gcc",
-            "version": output(machine.compiler, "-dumpfullversion"),
-            "description": output(machine.compiler, "--version").splitlines()[0]}
+    description = output(machine.compiler, "--version").splitlines()[0]
+    return {"type": "application", "name": "clang" if machine.root else "gcc",
+            "version": re.findall(r"\d+\.\d+\.\d+", description)[0], "description": description}
 
 
 def sbom(machine: Machine, release: str, debian: str = "12") -> bytes:
@@ -190,7 +214,7 @@ def sbom(machine: Machine, release: str, debian: str = "12") -> bytes:
     for one in _with_dependencies(machine, IN_IMAGE):
         if _debian_release(machine, one) != debian:
             continue
-        package = _package(machine, one)
+        package = one.package
         version = machine.version_of(package)
         source = machine.source_of(one.package)
         query = urllib.parse.urlencode(
@@ -201,6 +225,11 @@ def sbom(machine: Machine, release: str, debian: str = "12") -> bytes:
             "properties": _source_properties(source, version),
             "purl": f"pkg:deb/debian/{urllib.parse.quote(package)}@{urllib.parse.quote(version)}"
                     f"?{query}"})
+    if debian == "12":
+        version = gcc_version()
+        components.append({"type": "library", "name": "libstdc++", "version": version,
+                           "description": "libstdc++", "purl": f"pkg:generic/gcc@{version}",
+                           "cpe": f"cpe:2.3:a:gnu:gcc:{version}:*:*:*:*:*:*:*"})
     return json.dumps({
         "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
         "metadata": {"component": {"type": "application", "name": "sotto", "version": release},
@@ -212,13 +241,14 @@ def notices(machine: Machine, components: Iterable[Component]) -> bytes:
     """Each component's version and copyright file, then the licences that these refer to."""
     sections = {_title(machine, one): _copyright(machine, one)
                 for one in _with_dependencies(machine, components)}
+    sections[f"libstdc++ (GCC {gcc_version()})"] = _LIBSTDCXX_NOTICE
     mentioned = re.findall(rf"{_LICENCE_TEXTS}/([\w.-]*\w)", "\n".join(sections.values()))
     for path in sorted({os.path.realpath(f"{_LICENCE_TEXTS}/{name}") for name in mentioned}):
         if os.path.isfile(path):
             with open(path, encoding="utf-8") as file:
                 sections[path] = file.read()
-    head = ("sotto contains the following software, unmodified from Debian.\n"
-            "The source of each version is at https://snapshot.debian.org/.\n"
+    head = ("sotto contains the following software, unmodified.\n"
+            "The source of each Debian package is at https://snapshot.debian.org/.\n"
             "To link sotto with another version, install it and run tools/package/deb in\n"
             "sotto's source.\n")
     rule = "=" * 79

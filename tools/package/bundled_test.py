@@ -10,7 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import build, bundled, elf, image, machine, staging  # noqa: E402
+from package import bundled, elf, image, machine  # noqa: E402
 from package.prefix import Entry, PrefixError  # noqa: E402
 
 SOURCE = """
@@ -35,8 +35,8 @@ def sbom_components(target, suffix="cdx.json"):
 
 
 class Sbom(unittest.TestCase):
-    # The package name of libstdc++ differs between Debian releases.
-    @mock.patch.object(bundled, "IN_IMAGE", bundled.LIBRARIES)
+    # The package names of Boost differ between Debian releases.
+    @mock.patch.object(bundled, "IN_IMAGE", bundled.LIBRARIES[3:])
     def test_trivy_finds_the_distribution_and_the_source_version(self):
         with mock.patch.object(machine.Machine, "version_of", return_value="1:3.0.2-1~deb12u2+b1"):
             system, *libraries = sbom_components(machine.native())
@@ -56,16 +56,23 @@ class Sbom(unittest.TestCase):
         self.assertRegex(compiler["version"], r"^\d+\.\d+\.\d+$")
         self.assertIn(compiler["version"], compiler["description"])
 
+    @mock.patch.object(bundled, "IN_IMAGE", ())
+    def test_it_has_the_compilers_library(self):
+        _, library = sbom_components(machine.native())
+        self.assertEqual(library["name"], "libstdc++")
+        self.assertGreaterEqual(int(library["version"].split(".")[0]), 16)
 
-class BuildFlags(unittest.TestCase):
-    def test_only_a_native_build_folds_identical_code(self):
-        self.enterContext(mock.patch.object(staging, "is_debian_12", return_value=True))
-        self.enterContext(mock.patch.object(bundled, "link_options", return_value=[]))
-        bazel = self.enterContext(mock.patch.object(build, "build"))
-        for target, value in ((machine.native(), 1), (machine.Machine("arm64", "/sysroot"), 0)):
-            staging.build_all("fastbuild", target)
-            defines = [flag for flag in bazel.call_args.args[2] if "sotto_icf" in flag]
-            self.assertEqual(defines[-1], f"--define=sotto_icf={value}")
+
+class CxxLibrary(unittest.TestCase):
+    def test_a_program_needs_no_file_of_the_compiler(self):
+        with tempfile.TemporaryDirectory() as work:
+            Path(work, "main.cc").write_text(
+                '#include <iostream>\nint main() { std::cout << "ran"; }\n', "ascii")
+            machine.output("gcc", "main.cc", "-lstdc++", "-lm",
+                           *bundled.libstdcxx_options(machine.native()), cwd=work)
+            self.assertEqual(machine.output(f"{work}/a.out"), "ran")
+            self.assertNotRegex(machine.output("readelf", "--dynamic", f"{work}/a.out"),
+                                r"libstdc\+\+|RPATH|RUNPATH")
 
 
 class Image(unittest.TestCase):
@@ -108,7 +115,7 @@ class Versions(unittest.TestCase):
     def test_the_sbom_has_every_library_with_its_source_package(self):
         components = sbom_components(machine.native())
         urls = {one["name"]: one["purl"] for one in components if one["type"] == "library"}
-        self.assertEqual(set(urls), {one.package for one in bundled.IN_IMAGE})
+        self.assertEqual(set(urls), {"libstdc++", *(one.package for one in bundled.IN_IMAGE)})
         self.assertRegex(urls["libssl-dev"], r"^pkg:deb/debian/libssl-dev@3.*&upstream=openssl$")
 
 
@@ -142,7 +149,7 @@ class Overlay(unittest.TestCase):
         self.assertEqual(system["version"], "13")
         others = {one["name"] for one in sbom_components(self.target)}
         self.assertIn("libsqlite3-dev", others)
-        notices = bundled.notices(self.target, bundled.IN_PROGRAMS).decode()
+        notices = bundled.notices(self.target, bundled.LIBRARIES).decode()
         for name, library in zip(self.PACKAGES, libraries, strict=True):
             self.assertRegex(library["purl"], f"/{name}@99-1.*debian-13&upstream=src-{name}$")
             self.assertNotIn(name, others)

@@ -65,6 +65,15 @@ SYSTEM = (
 DEFINES = ("BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING", "BOOST_ASIO_NO_DEPRECATED",
            "BOOST_ASIO_NO_TS_EXECUTORS", "BOOST_ASIO_NO_TYPEID")
 
+# An older GCC would fail only at the link, with undefined symbols of the C++ library.
+_CMAKE_COMPILER_CHECK = """\
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  set(sotto_FOUND FALSE)
+  string(CONCAT sotto_NOT_FOUND_MESSAGE "sotto needs GCC 16, but ${CMAKE_CXX_COMPILER} has version "
+    "${CMAKE_CXX_COMPILER_VERSION}. Select another compiler with -DCMAKE_CXX_COMPILER.")
+  return()
+endif()"""
+
 
 class ContentsError(Exception):
     """The tree cannot be packed as it is."""
@@ -109,7 +118,7 @@ includedir=${{prefix}}/include
 libdir=${{prefix}}/lib
 
 Name: {library.pc}
-Description: {library.about}
+Description: {library.about} (link with GCC 16's libstdc++)
 Version: {_dotted(numbers)}
 Requires: {', '.join(requires)}
 Cflags: -I${{includedir}} {' '.join('-D' + define for define in DEFINES)} -pthread
@@ -121,7 +130,7 @@ def cmake_config(libraries):
     """sottoConfig.cmake."""
     lines = ["# find_package(sotto CONFIG): " +
              ", ".join(f"sotto::{library.target}" for library in libraries) + ".",
-             "include(CMakeFindDependencyMacro)"]
+             _CMAKE_COMPILER_CHECK, "include(CMakeFindDependencyMacro)"]
     lines += [f"find_dependency({system.package})" for system in SYSTEM if system.package]
     lines += ['get_filename_component(_sotto_prefix "${CMAKE_CURRENT_LIST_DIR}/../../.." ABSOLUTE)']
     for library in libraries:

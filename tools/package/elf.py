@@ -11,6 +11,11 @@ _VERSIONS_MAX = {"GLIBC": GLIBC, "GCC": (11, 0)}
 _HOST_LIBRARIES = re.compile(r"(libc|libm|libresolv|libgcc_s|ld-linux-[\w-]+)\.so\.\d")
 # readelf's name of each architecture, and the largest page size of its kernels.
 _ARCHITECTURES = {"amd64": ("X86-64", 4096), "arm64": ("AArch64", 65536)}
+_FORTIFY = "-D_FORTIFY_SOURCE=2"
+# Each required flag, and a pattern of the flags that change the same setting.
+_HARDENING = {"-fstack-protector-strong": "-f(?:no-)?stack-protector",
+              "-fstack-clash-protection": "-f(?:no-)?stack-clash-protection",
+              _FORTIFY: "-[DU]_FORTIFY_SOURCE"}
 
 
 def _read(path: str, *options: str) -> str:
@@ -69,25 +74,34 @@ def check_portable(path: str, architecture: str) -> None:
                           "function in tools/package/portable_runtime.cc")
 
 
+def _is_in_effect(flag: str, unit: str) -> bool:
+    """Whether the unit's recorded flags have this one, and no later one that overrides it."""
+    joined = re.sub(r" (-[DU]) ", r" \1", unit)  # clang separates a macro from its option
+    return re.findall(rf"(?<= ){_HARDENING[flag]}\S*", joined)[-1:] == [flag]
+
+
 def hardening_problems(programs: list[str], archive: str) -> list[str]:
     """The hardening flags that sotto's own code lacks. The files must not be stripped yet."""
-    found = []
+    found, is_clang = [], False
     for program in programs:
-        # GCC records its flags in each unit's debug information. Only sotto uses -std=c++23.
-        units = re.findall(r"DW_AT_producer.*(GNU .* -std=c\+\+23 .*)",
+        # The compiler records its flags in each unit's debug information.
+        # Only sotto uses -std=c++23.
+        units = re.findall(r"DW_AT_producer(.* -std=c\+\+23 .*)",
                            _read(program, "--debug-dump=info", "--dwarf-depth=1"))
-        found += [f"{program} lacks {flag}"
-                  for flag in ("-fstack-protector-strong", "-fstack-clash-protection")
-                  if not units or any(flag not in unit.split() for unit in units)]
-    # From level 2 on, the fprintf in SOTTO_CHECK becomes __fprintf_chk. The programs import that
-    # at any level, for their bundled libraries. The archive holds the same objects without those.
-    if not re.search(r"\bUND __fprintf_chk$", _read(archive, "--syms"), re.M):
-        found.append(f"{archive} lacks -D_FORTIFY_SOURCE=2")
+        is_clang = any("clang version" in unit for unit in units)
+        found += [f"{program} lacks {flag}" for flag in _HARDENING
+                  if is_clang or flag != _FORTIFY
+                  if not units or not all(_is_in_effect(flag, unit) for unit in units)]
+    # GCC records no definitions. From level 2 on, it turns the fprintf in SOTTO_CHECK into
+    # __fprintf_chk. The programs import that at any level, for their bundled libraries. The archive
+    # holds the same objects without those.
+    if not is_clang and not re.search(r"\bUND __fprintf_chk$", _read(archive, "--syms"), re.M):
+        found.append(f"{archive} lacks {_FORTIFY}")
     return found
 
 
 def check_hardened(programs: list[str], archive: str) -> None:
     if found := hardening_problems(programs, archive):
         raise PrefixError("PACKAGE_FAILED", "; ".join(found),
-                          "build with GCC and the flags of build:opt in .bazelrc, and check "
-                          "whether .user.bazelrc overrides them")
+                          "build with the flags of build:opt in .bazelrc, and check whether "
+                          ".user.bazelrc overrides them")

@@ -6,7 +6,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import elf, machine  # noqa: E402
+from package import bundled, elf, machine  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 NATIVE = machine.native().architecture
@@ -16,7 +16,8 @@ def problems(source: str, *options: str, architecture: str = NATIVE) -> list[str
     with tempfile.TemporaryDirectory() as work:
         with open(f"{work}/main.c", "w", encoding="ascii") as file:
             file.write(source)
-        machine.output("gcc", "main.c", *options, cwd=work)
+        machine.output("gcc", "main.c", *options, *bundled.libstdcxx_options(machine.native()),
+                       cwd=work)
         return elf.problems(f"{work}/a.out", architecture)
 
 
@@ -51,8 +52,9 @@ class Portability(unittest.TestCase):
 
 
 class Hardening(unittest.TestCase):
-    @staticmethod
-    def lacks(*overrides: str) -> list[str]:
+    COMPILER = ["g++"]
+
+    def lacks(self, *overrides: str) -> list[str]:
         """Builds a program with the compiler flags of .bazelrc, followed by `overrides`."""
         with open(f"{ROOT}/.bazelrc", encoding="utf-8") as file:
             flags = [word.removeprefix("--copt=") for words in map(str.split, file)
@@ -62,8 +64,8 @@ class Hardening(unittest.TestCase):
             with open(f"{work}/main.cc", "w", encoding="ascii") as file:
                 file.write('#include "gossip/base/check.h"\n'
                            "int main(int count, char**) { SOTTO_CHECK(count > 0); }\n")
-            machine.output("g++", "-std=c++23", f"-I{ROOT}", *flags, *overrides, "-c", "main.cc",
-                           cwd=work)
+            machine.output(*self.COMPILER, "-std=c++23", f"-I{ROOT}", *flags, *overrides, "-c",
+                           "main.cc", cwd=work)
             machine.output("g++", "main.o", cwd=work)
             machine.output("ar", "rc", "lib.a", "main.o", cwd=work)
             found = elf.hardening_problems([f"{work}/a.out"], f"{work}/lib.a")
@@ -79,9 +81,16 @@ class Hardening(unittest.TestCase):
     def test_no_stack_clash_protection(self) -> None:
         self.assertEqual(self.lacks("-fno-stack-clash-protection"), ["-fstack-clash-protection"])
 
+    def test_a_weaker_stack_protector(self) -> None:
+        self.assertEqual(self.lacks("-fstack-protector"), ["-fstack-protector-strong"])
+
     def test_a_program_without_debug_information_does_not_pass(self) -> None:
-        self.assertEqual(self.lacks("-g0"),
+        self.assertEqual(self.lacks("-g0")[:2],
                          ["-fstack-protector-strong", "-fstack-clash-protection"])
+
+
+class HardeningWithClang(Hardening):
+    COMPILER = ["clang++", "-grecord-command-line"]
 
 
 if __name__ == "__main__":

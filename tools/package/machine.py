@@ -1,8 +1,8 @@
 """A machine that programs are built for: this one, or another architecture.
 
-Another architecture needs Debian's cross compiler and qemu-user. Its libraries are unpacked into a
-private sysroot in ~/.cache/sotto/release, so this machine's packages stay as they are. Packages of
-Debian 13 are unpacked there too. Deleting that directory is always safe.
+Another architecture needs clang, qemu-user and micromamba. Debian's libraries and conda-forge's C++
+library for it are unpacked in ~/.cache/sotto/release, so this machine's packages stay as they are.
+Packages of Debian 13 are unpacked there too. Deleting that directory is always safe.
 """
 
 import glob
@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import tempfile
 import urllib.parse
+from pathlib import Path
 from typing import Iterable, NamedTuple
 
 from package.prefix import PrefixError
@@ -26,13 +27,18 @@ _DEBIAN_13_SUITES = (("Debian", "trixie", "http://deb.debian.org/debian"),
                       "http://deb.debian.org/debian-security"))
 _KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 
-# -B: Bazel adds the directory of this machine's assembler and linker.
+_TOOLS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+_CONDA_PLATFORMS = {"amd64": "linux-64", "arm64": "linux-aarch64"}
+
+# Neither Debian nor conda-forge has a cross compiler of GCC 16, so clang uses that GCC's library.
 # -fsigned-char: `char` is unsigned on arm64, and the tests run where it is signed.
-# -Wno-error: the optimiser's warnings differ by architecture. The native build enforces them.
+# -grecord-command-line: elf.py checks the hardening flags there.
+# -Wno-error: warnings differ by architecture. The native build enforces them.
 _CROSS_COMPILER = """\
 #!/bin/sh
-exec /usr/bin/{triplet}-gcc -B/usr/{triplet}/bin --sysroot={root} -ffile-prefix-map={root}= \\
-  -fsigned-char "$@" -Wno-error -Wno-psabi
+exec /usr/lib/llvm-22/bin/clang --target={triplet} --sysroot={root} \\
+  --gcc-install-dir={root}/{gcc} -ffile-prefix-map={root}= -fsigned-char -grecord-command-line \\
+  "$@" -fuse-ld=lld -Wno-error -Wno-deprecated-declarations -Wno-unused-command-line-argument
 """
 
 
@@ -82,8 +88,7 @@ class Machine(NamedTuple):
 
     @property
     def compiler(self) -> str:
-        """Debian's, because a package contains or depends on Debian's C++ library."""
-        return f"{self.root}/gcc" if self.root else "/usr/bin/gcc"
+        return f"{self.root}/clang" if self.root else native_compiler()
 
     @property
     def emulator(self) -> list[str]:
@@ -95,19 +100,17 @@ class Machine(NamedTuple):
         return f"{self.triplet}-{name}" if self.root else name
 
     def bazel_flags(self) -> list[str]:
-        # The output directory is separate, so the objects of other compilers stay.
-        flags = [f"--repo_env=CC={self.compiler}", f"--platform_suffix={self.architecture}"]
+        flags = [f"--repo_env=CC={self.compiler}"]
         if not self.root:
             return flags
-        # GNU ld links, because Debian itself does not use gold on arm64.
-        return [*flags, "--symlink_prefix=/", "--define=sotto_icf=0", "--nostart_end_lib",
-                "--linkopt=-fuse-ld=bfd"]
+        # The output directory is separate, so the objects for this machine stay.
+        return [*flags, f"--platform_suffix={self.architecture}", "--symlink_prefix=/"]
 
     def is_from_debian_13(self, package: str) -> bool:
         return package in _unpacked_packages(self.overlay)
 
     def _field_of(self, package: str, field: str) -> str:
-        """A package that was not unpacked comes from this machine, as the compiler does."""
+        """A package that was not unpacked comes from this machine."""
         for directory in (self.overlay, self.root):
             if fields := _unpacked_packages(directory).get(package):
                 return fields[field]
@@ -125,6 +128,15 @@ def _unpacked_packages(directory: str) -> dict[str, dict[str, str]]:
         return {}
     with open(f"{directory}/packages.json", encoding="utf-8") as file:
         return dict(json.load(file))
+
+
+def native_compiler() -> str:
+    return output(f"{_TOOLS}/compiler") + "/gcc"
+
+
+def gcc_version() -> str:
+    """The version of the native compiler, and of the C++ library on each architecture."""
+    return output(native_compiler(), "-dumpfullversion")
 
 
 def native() -> Machine:
@@ -196,14 +208,15 @@ def _download(architecture: str, packages: Iterable[str], is_debian_13: bool) ->
     # Bazel then builds again.
     files = sorted(line.split(maxsplit=1)[1]
                    for line in output(*download, "--print-uris", cwd=state).splitlines())
-    digest = hashlib.sha256(repr((files, _CROSS_COMPILER)).encode()).hexdigest()[:12]
+    digest = hashlib.sha256(repr((files, _CROSS_COMPILER, gcc_version())).encode()).hexdigest()[:12]
     directory = f"{cache_directory()}/debian{13 if is_debian_13 else 12}-{architecture}-{digest}"
     if not os.path.isdir(directory):
         with tempfile.TemporaryDirectory(dir=cache_directory()) as work:
             output(*download, cwd=work)
             unpack(glob.glob(f"{glob.escape(work)}/*.deb"), f"{work}/tree")
             if not is_debian_13:
-                _write_cross_compiler(f"{work}/tree/gcc", Machine(architecture, directory))
+                _make_links_relative(f"{work}/tree")
+                _add_cross_compiler(f"{work}/tree", Machine(architecture, directory))
             publish(f"{work}/tree", directory)
     return directory
 
@@ -221,7 +234,27 @@ def unpack(files: Iterable[str], directory: str) -> None:
         json.dump(packages, file)
 
 
-def _write_cross_compiler(path: str, machine: Machine) -> None:
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(_CROSS_COMPILER.format(triplet=machine.triplet, root=shlex.quote(machine.root)))
-    os.chmod(path, 0o755)
+def _make_links_relative(tree: str) -> None:
+    """An absolute link would lead the linker out of the sysroot."""
+    for path in Path(tree).rglob("*.so"):
+        if path.is_symlink() and (target := path.readlink()).is_absolute():
+            path.unlink()
+            path.symlink_to(os.path.relpath(f"{tree}{target}", path.parent))
+
+
+def _add_cross_compiler(tree: str, machine: Machine) -> None:
+    """Adds GCC's headers and libraries, and the command `clang` that uses them."""
+    if not shutil.which("micromamba"):
+        raise PrefixError("PACKAGE_FAILED", f"the C++ library for {machine.architecture} comes "
+                          "from conda-forge, but micromamba is not installed",
+                          "install micromamba, or select only this machine's --arch")
+    platform = _CONDA_PLATFORMS[machine.architecture]
+    output("micromamba", "create", "--yes", "--quiet", "--prefix", f"{tree}/conda",
+           "--override-channels", "--channel", "conda-forge",
+           *(f"{name}-devel_{platform}={gcc_version()}" for name in ("libgcc", "libstdcxx")))
+    installation, = Path(tree).glob("conda/lib/gcc/*/*")
+    script = Path(tree, "clang")
+    script.write_text(_CROSS_COMPILER.format(triplet=machine.triplet,
+                                             root=shlex.quote(machine.root),
+                                             gcc=installation.relative_to(tree)), "utf-8")
+    script.chmod(0o755)

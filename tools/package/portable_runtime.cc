@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <cstdlib>
 
-// Debian's archives of libstdc++ and libxcrypt call these two functions, which glibc 2.34 lacks.
+// The archives of libxcrypt and libstdc++ can call these two functions, which glibc 2.34 lacks.
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
 extern "C" void arc4random_buf(void* buffer, size_t size) noexcept {
   auto* next = static_cast<unsigned char*>(buffer);

@@ -178,13 +178,17 @@ def _stage_portable(staged: str, machine: Machine) -> None:
     for program in glob.glob(f"{glob.escape(staged)}/*/usr/bin/*"):
         elf.check_portable(program, machine.architecture)
     _write(f"{staged}/sotto/usr/share/doc/sotto/{NOTICES}",
-           bundled.notices(machine, bundled.IN_PROGRAMS))
+           bundled.notices(machine, bundled.LIBRARIES))
 
 
 def build_all(config: str, machine: Machine) -> str:
     """Builds what the packages hold, and returns Bazel's output directory."""
-    flags = bundled.bazel_flags(machine) if is_debian_12() else machine.bazel_flags()
-    # Unoptimised packages fold identical code too. A cross build turns that off with a later flag.
+    if is_debian_12():
+        flags = bundled.bazel_flags(machine)
+    else:
+        flags = [*machine.bazel_flags(),
+                 *(f"--linkopt={option}" for option in bundled.libstdcxx_options(machine))]
+    # Unoptimised packages fold identical code too.
     return build.build(config, TARGETS, ["--define=sotto_icf=1", *flags])
 
 
