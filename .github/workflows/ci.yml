@@ -28,7 +28,7 @@ jobs:
           apt-get install -y --no-install-recommends bzip2 ca-certificates git
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - &checkout
-        uses: actions/checkout@v6
+        uses: actions/checkout@v7
         with:
           # Package versions count the commits, and upgrade tests build earlier releases.
           fetch-depth: 0
@@ -40,20 +40,10 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - &install-toolchain
-        name: Install GCC 16, CMake 4.4 and Node.js 26
+        name: Install CMake 4.4 and Node.js 26; tools/setup installs GCC 16
         run: |
-          micromamba create -y -p /opt/tools -c conda-forge gxx_impl_linux-64=16 cmake=4.4 nodejs=26
+          micromamba create -y -p /opt/tools -c conda-forge cmake=4.4 nodejs=26
           ln -s /opt/tools/bin/cmake /opt/tools/bin/node /usr/local/bin/
-          for name in gcc g++ cc c++; do
-            printf '#!/bin/sh\nexec /opt/tools/bin/x86_64-conda-linux-gnu-%s --sysroot=/ "$@"\n' \
-              "$name" >"/usr/local/bin/$name"
-            chmod +x "/usr/local/bin/$name"
-          done
-          # Programs load this C++ library, and clang compiles with it.
-          cp -P /opt/tools/lib/libstdc++.so.6* /usr/local/lib/ && ldconfig
-          mkdir -p /usr/lib/llvm-22/bin
-          echo "--gcc-install-dir=$(dirname "$(gcc -print-libgcc-file-name)")" \
-            >/usr/lib/llvm-22/bin/x86_64-pc-linux-gnu.cfg
       - name: Install actionlint
         run: |
           micromamba create -y -p /opt/actionlint -c conda-forge actionlint=1.7.12
@@ -70,6 +60,7 @@ jobs:
     steps:
       - *install-git
       - *checkout
+      - *install-micromamba
       - run: tools/setup ci
       - run: tools/check tooling
 
@@ -82,11 +73,14 @@ jobs:
     steps:
       - *install-git
       - *checkout
+      - *install-micromamba
       - run: tools/setup check
       - name: Install Bazelisk, which precedes Debian's Bazel on PATH
         run: |
-          apt-get install -y --no-install-recommends npm
-          npm install --global --prefix /usr/local @bazel/bazelisk@1.28.1
+          apt-get install -y --no-install-recommends curl
+          curl --fail --location --output /usr/local/bin/bazel \
+            https://github.com/bazelbuild/bazelisk/releases/download/v1.31.0/bazelisk-linux-amd64
+          chmod +x /usr/local/bin/bazel
           bazel --version | grep '^bazel 9\.'
       - run: tools/check
 

@@ -1,4 +1,5 @@
-"""Tests tools/container with real Podman, on a base image from debootstrap. Needs root.
+"""Tests tools/container with real Podman, on a base image from debootstrap. Needs root and
+micromamba.
 
 The checkout has the real scripts and one small test. SOTTO_PODMAN_DIRECTORY keeps the images.
 """
@@ -22,8 +23,10 @@ from waiting import wait_for
 
 OWNER = pwd.getpwnam("nobody")
 BASE = "localhost/sotto-base:12"
+MICROMAMBA = "localhost/sotto-micromamba"
 COPIED = """.bazelignore .bazelrc .devcontainer WORKSPACE tests/support/command_test.bzl tools/bazel
-    tools/check tools/check_parts.sh tools/container tools/setup tools/house/count_tests.py"""
+    tools/check tools/check_parts.sh tools/compiler tools/container tools/setup
+    tools/house/count_tests.py"""
 BUILD = """\
 load(":command_test.bzl", "command_test")
 command_test(name = "debian_test", command = "grep ^12 /etc/debian_version")
@@ -60,8 +63,12 @@ def setUpModule():
     shutil.copy("/bin/false", WORK / "bin/dpkg-query")
     run("chown", "-R", f"{OWNER.pw_uid}:{OWNER.pw_gid}", str(WORK))
     WORK.chmod(0o755)
-    run(*as_user("root", "sh", "-c", 'podman image exists $0 || tar -C "$1" -c . |'
-                 " podman import - $0", BASE, cached_base("bookworm")))
+    (WORK / "micromamba/bin").mkdir(parents=True)
+    shutil.copy(shutil.which("micromamba"), WORK / "micromamba/bin")
+    for image, files in ((BASE, cached_base("bookworm")), (MICROMAMBA, f"{WORK}/micromamba")):
+        # micromamba must trust the CAs of this machine, in case a proxy needs them.
+        run(*as_user("root", "sh", "-c", 'podman image exists $0 || tar -C "$1" -c .'
+                     " -C / ./usr/local/share/ca-certificates | podman import - $0", image, files))
     run(*as_user("root", "tools/container", "true"), limit=1800, env=proxy())
 
 
@@ -71,7 +78,7 @@ def as_user(user, *command):
             os.environ.get("SOTTO_PODMAN_DIRECTORY", str(WORK)), user, "env", "-C", str(TREE),
             f"PATH={WORK}/bin:/usr/sbin:/usr/bin", f"SUDO_UID={OWNER.pw_uid}",
             "SOTTO_DEBIAN_VERSION=none", "SOTTO_CONTAINER_ENGINE=podman",
-            f"SOTTO_CONTAINER_BASE={BASE}", *command]
+            f"SOTTO_CONTAINER_BASE={BASE}", f"SOTTO_CONTAINER_MICROMAMBA={MICROMAMBA}", *command]
 
 
 class Rootful(unittest.TestCase):
