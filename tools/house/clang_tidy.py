@@ -12,7 +12,7 @@ import tempfile
 
 from house import lint_batches, lint_cache
 
-PROGRAM = "clang-tidy-14"
+PROGRAM = "clang-tidy-22"
 _CONFIGURATION = (".clang-tidy", "compile_flags.txt", "tools/house/clang_tidy.py",
                   "tools/house/lint_batches.py")
 
@@ -53,8 +53,13 @@ def _check_batch(paths: list[str], flags: list[str], cache: dict[str, lint_cache
 
 def check(sources: list[str]) -> bool:
     """Prints the findings. Returns true if there are none."""
+    compilers = subprocess.run(["tools/compiler"], check=False, text=True, stdout=subprocess.PIPE)
+    if compilers.returncode != 0:
+        return False
+    library = f"--config={compilers.stdout.strip()}/clang.cfg"  # selects GCC's C++ library
     inputs = {path: lint_cache.with_includes(path) for path in sources}
-    cache = {path: lint_cache.Entry(f"clang-tidy {path}", {*_CONFIGURATION, *inputs[path]})
+    cache = {path: lint_cache.Entry(f"clang-tidy {library} {path}",
+                                    {*_CONFIGURATION, *inputs[path]})
              for path in sources}
     changed = {path: _read(path) for path in sources if not cache[path].has_passed()}
     protos = {name for path in changed for name in inputs[path] if name.endswith(".proto")}
@@ -62,7 +67,7 @@ def check(sources: list[str]) -> bool:
         if any(subprocess.call(["protoc", f"--cpp_out={generated}", proto]) for proto in protos):
             return False
         # These headers come first, because those in bazel-bin can be out of date.
-        flags = [f"-iquote{generated}", *_read("compile_flags.txt").splitlines()]
+        flags = [library, f"-iquote{generated}", *_read("compile_flags.txt").splitlines()]
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
             findings = "".join(pool.map(lambda batch: _check_batch(batch, flags, cache),
                                         lint_batches.batches(changed)))

@@ -291,7 +291,6 @@ class Scripts(unittest.TestCase):
         self.assertIn("bazel-bootstrap\n", listed.stdout)
         self.assertEqual(self.run_tool("./setup", "--what").returncode, 2)
 
-    @unittest.skipUnless(shutil.which("clang-format-14"), "Debian 13 has no clang-format 14")
     def test_format_finds_what_is_not_formatted_and_mends_it(self):
         with tempfile.TemporaryDirectory() as folder:
             path = os.path.join(folder, "a.cc")

@@ -15,8 +15,6 @@ ROOT = pathlib.Path(TOOLS).parent
 sys.path.insert(0, TOOLS)
 from house import lint_batches, lint_cache, source_files  # noqa: E402
 
-needs_clang_tidy = unittest.skipUnless(shutil.which("clang-tidy-14"), "Debian 13 lacks it")
-
 
 def lint_files(cache: str, *words: pathlib.Path | str) -> subprocess.CompletedProcess[str]:
     return subprocess.run([f"{TOOLS}/lint", *words], check=False, text=True,
@@ -32,20 +30,17 @@ def lint(**sources: str) -> subprocess.CompletedProcess[str]:
 
 
 class Together(unittest.TestCase):
-    @needs_clang_tidy
     def test_a_finding_is_reported_with_its_own_file_and_line(self) -> None:
         done = lint(good="int One() { return 1; }\n", bad="bool Same(int a) { return a == a; }\n")
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, r"bad\.cc:1:.*misc-redundant-expression")
         self.assertNotRegex(done.stdout, r"good\.cc:\d")
 
-    @needs_clang_tidy
     def test_an_unexpected_name_clash_splits_the_batch(self) -> None:
         done = lint(first="enum A { kOne };\n", second="enum B { kOne };\n")
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertIn("splitting the batch", done.stdout)
 
-    @needs_clang_tidy
     def test_a_finding_in_either_half_of_a_batch_is_reported(self) -> None:
         done = lint(a="bool A(int a) { return a == a; }\n", b="int B();\n", c="int C();\n",
                     d="int D();\n", e="bool E(int a) { return a == a; }\n")
@@ -57,7 +52,6 @@ class Together(unittest.TestCase):
         self.assertEqual(lint_batches.batches(texts),
                          [["a/1.cc", "a/3.cc"], ["a/2.cc"], ["b/4.cc"]])
 
-    @needs_clang_tidy
     def test_two_tests_may_define_the_same_name(self) -> None:
         text = "namespace {\nusing TEST = int;\nTEST One() { return 1; }\n}  // namespace\n"
         done = lint(a_test=text, b_test=text)
@@ -88,11 +82,9 @@ class Summary(unittest.TestCase):
     def test_missing_clang_tools_fail_where_setup_can_install_them(self) -> None:
         with tempfile.NamedTemporaryFile(suffix=".cc") as source:
             done = self.lint_without_programs(source.name)
-        is_debian_12 = pathlib.Path("/etc/debian_version").read_text().startswith("12.")
-        self.assertIn("clang-tidy-14 is not installed", done.stdout)
+        self.assertIn("clang-tidy-22 is not installed", done.stdout)
         self.assertEqual((done.returncode, done.stdout.splitlines()[-1]),
-                         (1, "1 passed, 2 failed, 0 skipped") if is_debian_12 else
-                         (0, "1 passed, 0 failed, 2 skipped"))
+                         (1, "1 passed, 2 failed, 0 skipped"))
 
     def test_a_run_with_only_skipped_checks_fails(self) -> None:
         done = self.lint_without_programs("--only=actionlint")
@@ -117,8 +109,8 @@ class SourceArchive(unittest.TestCase):
         self.root = self.temporary / "tree"
         tools = [f"tools/{name}" for name in ("lint", "tidy", "tidy_codes.py", "purity")]
         tools += (f"tools/house/{path.name}" for path in ROOT.glob("tools/house/*.py"))
-        for path in (*tools, "tools/format", ".clang-format", ".clang-tidy", ".gitignore",
-                     "compile_flags.txt", "docs/reference/cli.md"):
+        for path in (*tools, "tools/compiler", "tools/format", ".clang-format", ".clang-tidy",
+                     ".gitignore", "compile_flags.txt", "docs/reference/cli.md"):
             (self.root / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / path, self.root / path)
         self.write("tools/house/lint_exempt.txt", "\n".join(["old.py", *tools]))
@@ -151,19 +143,31 @@ class SourceArchive(unittest.TestCase):
             self.expect(f"git {words}", 0)
         self.expect("../clone/tools/lint --only=flake8", 1, "new.py:1:1: F401")
 
-    @needs_clang_tidy
     def test_clang_tidy_generates_the_protobuf_headers(self) -> None:
         self.write("cmd/a.proto", 'syntax = "proto3";\nenum Color { RED = 0; }\n')
         self.write("bazel-bin/cmd/a.pb.h", "#error out of date\n")
         self.write("cmd/a.cc", '#include "cmd/a.pb.h"\nbool Same(Color a) { return a == a; }\n')
         self.expect("tools/lint --only=clang-tidy", 1, "a.cc:2:.*misc-redundant-expression")
 
-    @unittest.skipUnless(shutil.which("clang-format-14"), "Debian 13 lacks it")
     def test_format_finds_the_sources(self) -> None:
         self.expect("tools/format --check", 1, "FORMAT_NO_FILES")
         self.write("a.cc", "int  a;\n")
         for command in ("tools/format --check", "tools/lint --only=format"):
             self.expect(command, 1, "a.cc: not formatted")
+
+    def test_format_leaves_an_exempt_file_alone(self) -> None:
+        self.write("tools/house/lint_exempt.txt", "old.cc\n")
+        self.write("new.cc", "int a;\n")
+        self.write("old.cc", "int  a;\n")
+        for command in ("tools/format", "tools/format ./old.cc", "tools/format --check",
+                        "tools/lint --only=format"):
+            self.expect(command, 0)
+        self.assertEqual((self.root / "old.cc").read_text(), "int  a;\n")
+
+    def test_clang_tidy_reads_the_library_of_cxx23(self) -> None:
+        self.write("cmd/a.cc", "#include <ranges>\n#include <vector>\n"
+                   "auto Two() { return std::ranges::to<std::vector>(std::views::iota(0, 2)); }\n")
+        self.expect("tools/lint --only=clang-tidy", 0)
 
     def test_the_coding_rules_also_apply_to_exempt_files(self) -> None:
         self.write("old.py", "import\tos\n")
@@ -230,10 +234,9 @@ class Cache(unittest.TestCase):
             return lint_cache.toolchain_digest(str(status))
 
         self.assertEqual(digest("nginx", 1), digest("nginx", 2))
-        for package in ("clang-tidy-14", "libllvm14", "protobuf-compiler", "libstdc++-12-dev"):
+        for package in ("clang-tidy-22", "libllvm22", "protobuf-compiler", "libabsl-dev"):
             self.assertNotEqual(digest(package, 1), digest(package, 2), package)
 
-    @needs_clang_tidy
     def test_a_source_is_checked_again_when_its_header_changes(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             source, header = pathlib.Path(folder, "a.cc"), pathlib.Path(folder, "a.h")
