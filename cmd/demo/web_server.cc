@@ -91,7 +91,7 @@ std::optional<std::string> FetchPage(const std::string& ip, uint16_t port) {
 
 std::vector<std::string> LookUpAddresses(const std::string& name, const std::string& server_ip,
                                          uint16_t server_port) {
-  struct __res_state resolver {};
+  struct __res_state resolver{};
   if (res_ninit(&resolver) != 0) return {};
   // res_nclose frees the IPv6 servers of resolv.conf only up to this count.
   const int configured = std::exchange(resolver.nscount, 1);

@@ -42,7 +42,7 @@ std::atomic<uint64_t>* MakeWiped() {
 using InodeId = std::pair<dev_t, ino_t>;
 
 std::optional<InodeId> InodeOf(int fd) {
-  struct stat info {};
+  struct stat info{};
   if (fstat(fd, &info) != 0) return std::nullopt;
   return InodeId(info.st_dev, info.st_ino);
 }

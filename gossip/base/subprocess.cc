@@ -139,7 +139,7 @@ class ChildSetup {
 
   void SetSignals(sigset_t mask) const {
     for (int number = 1; number < NSIG; ++number) {
-      struct sigaction action {};
+      struct sigaction action{};
       if (sigaction(number, nullptr, &action) != 0) continue;
       if (action.sa_handler != SIG_IGN || IsReset(number)) std::signal(number, SIG_DFL);
     }

@@ -83,11 +83,11 @@ void StopWait::CatchSignals() {
     is_catching_ = true;
     handled_reloads_ = caught_signals.reloads.load();
     caught_signals.owner = getpid();
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = &OnCaughtSignal;
     action.sa_flags = SA_RESTART | SA_ONSTACK;
     for (const int signal : kCaughtSignals) {
-      struct sigaction current {};
+      struct sigaction current{};
       sigaction(signal, nullptr, &current);
       if (current.sa_handler == &OnCaughtSignal) continue;  // from another instance, or a parent
       caught_signals.previous[static_cast<size_t>(signal)] = current;

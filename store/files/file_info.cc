@@ -11,7 +11,7 @@
 namespace sotto {
 
 std::optional<uid_t> FolderOwner(const std::string& folder) {
-  struct stat info {};
+  struct stat info{};
   if (geteuid() != 0 || stat(folder.c_str(), &info) != 0) return std::nullopt;
   return info.st_uid;
 }
@@ -26,12 +26,12 @@ std::optional<UserAccount> FindAccount(uid_t user) {
 }
 
 bool FileExists(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return lstat(path.c_str(), &info) == 0;
 }
 
 std::string FileStamp(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (stat(path.c_str(), &info) != 0) return {};
   return absl::StrCat(info.st_ino, " ", info.st_size, " ", info.st_ctim.tv_sec, " ",
                       info.st_ctim.tv_nsec);

@@ -79,7 +79,7 @@ std::string ErrorText(int error) {
 std::string ModeText(mode_t mode) { return absl::StrFormat("%04o", mode & 07777); }
 
 std::string ReadOnlyMountAdvice(const std::string& path) {
-  struct statvfs mount {};
+  struct statvfs mount{};
   if (statvfs(path.c_str(), &mount) != 0 || (mount.f_flag & ST_RDONLY) == 0) return "";
   return " (this process sees the file on a read-only mount, so change it at its source. For a "
          "Kubernetes Secret, set the volume's defaultMode to 0400 and the pod's fsGroup)";

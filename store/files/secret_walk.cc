@@ -30,7 +30,7 @@ absl::Status NotRegular(const std::string& path, std::string_view why) {
 }
 
 bool IsInProc(int fd) {
-  struct statfs info {};
+  struct statfs info{};
   return fstatfs(fd, &info) == 0 && info.f_type == PROC_SUPER_MAGIC;
 }
 
@@ -81,7 +81,7 @@ class Walk {
   }
 
   absl::Status JudgeHere() const {
-    struct stat info {};
+    struct stat info{};
     if (fstat(folder_.get(), &info) != 0) return OpenError(path_, errno);
     return JudgeFolder(place_, info, rules_);
   }
@@ -133,7 +133,7 @@ class Walk {
   absl::Status FollowLink(const std::string& name) {
     const std::string place = PlaceOf(name);
     const Descriptor link(openat(folder_.get(), name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
-    struct stat info {};
+    struct stat info{};
     if (!link.ok() || fstat(link.get(), &info) != 0) return OpenError(path_, errno);
     if (!S_ISLNK(info.st_mode)) return OpenError(path_, ENOTDIR);
     if (++links_ > kLinksMax) return NotRegular(path_, "too many levels of symbolic links");

@@ -21,7 +21,7 @@ constexpr std::string_view kOwnName = "/state";
 constexpr std::string_view kSqlite = "sqlite:";
 
 off_t SizeOf(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return stat(path.c_str(), &info) == 0 ? info.st_size : -1;
 }
 
@@ -32,7 +32,7 @@ bool HasState(const std::string& folder) {
 }
 
 bool IsOpen(const std::string& folder) {
-  struct stat info {};
+  struct stat info{};
   return stat(folder.c_str(), &info) == 0 && S_ISDIR(info.st_mode) && (info.st_mode & 022) != 0 &&
          (info.st_mode & S_ISVTX) == 0;
 }
@@ -49,7 +49,7 @@ void CloseDirectory(const std::string& path, int fd) {
   const std::unique_ptr<DIR, int (*)(DIR*)> list(opendir(path.c_str()), &closedir);
   while (const dirent* entry = list == nullptr ? nullptr : readdir(list.get())) {
     const std::string name = entry->d_name;
-    struct stat info {};
+    struct stat info{};
     if (name == "." || name == ".." || fstatat(fd, name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0 ||
         info.st_uid != geteuid() || (info.st_mode & 007) != 0) {
       continue;
@@ -80,7 +80,7 @@ std::string StoreUrlIn(const std::string& folder, const std::string& named,
 
 void CloseStateFolder(const std::string& folder) {
   const std::string path = WithoutSlash(folder);
-  struct stat info {};
+  struct stat info{};
   const Descriptor fd(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   if (!path.ends_with(kOwnName) || !fd.ok() || fstat(fd.get(), &info) != 0) return;
   // What everybody may write is nobody's mount.

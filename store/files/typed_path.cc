@@ -23,7 +23,7 @@ std::string_view TypedPart(std::string_view path) {
 // Whether the first name in `typed`, which is the end of `path`, exists.
 bool StartExists(std::string_view path, std::string_view typed) {
   const size_t end = std::min(typed.find('/', typed.find_first_not_of('/')), typed.size());
-  struct stat info {};
+  struct stat info{};
   return lstat(std::string(path.substr(0, path.size() - typed.size() + end)).c_str(), &info) == 0;
 }
 
@@ -85,7 +85,7 @@ std::string EnvFileDoubt(std::string_view value) {
 
 bool MustHidePath(const std::string& path) {
   const std::string_view typed = TypedPart(path);
-  struct stat info {};
+  struct stat info{};
   if (typed.empty() || lstat(path.c_str(), &info) == 0) return false;
   return LooksLikeSecret(typed) || !(StartExists(path, typed) || LooksLikePath(typed));
 }

@@ -21,10 +21,10 @@ struct Libmariadb : ClientLibrary {
     if (!status().ok()) return;
     // The initialization makes the process ignore SIGPIPE. Undo that, unless the program links
     // libmariadb itself: the library initializes only once, and that program relies on the effect.
-    struct sigaction before {};
+    struct sigaction before{};
     sigaction(SIGPIPE, nullptr, &before);
     if (mysql_server_init(0, nullptr, nullptr) != 0) Fail("its initialization failed");
-    struct sigaction after {};
+    struct sigaction after{};
     sigaction(SIGPIPE, nullptr, &after);
     if (after.sa_handler == SIG_IGN && dlsym(RTLD_DEFAULT, "mariadb_connection") == nullptr) {
       sigaction(SIGPIPE, &before, nullptr);

@@ -60,7 +60,7 @@ std::string Ask(sqlite3* db, const char* sql) {
 }  // namespace
 
 absl::StatusOr<std::string> SnapshotSqlite(const std::string& path, size_t bytes_max) {
-  struct stat info {};
+  struct stat info{};
   if (stat(path.c_str(), &info) != 0 && errno == ENOENT) {
     return CodedError(absl::StatusCode::kNotFound, codes::kDbMissing,
                       path + ": the database file does not exist");
@@ -101,8 +101,7 @@ absl::Status CheckSqliteImage(std::string image) {
   }
   sqlite3_db_config(db.get(), SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
   sqlite3_db_config(db.get(), SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, nullptr);
-  sqlite3_progress_handler(
-      db.get(), kCheckStepsMax, [](void*) { return 1; }, nullptr);
+  sqlite3_progress_handler(db.get(), kCheckStepsMax, [](void*) { return 1; }, nullptr);
   const std::string verdict = Ask(db.get(), "PRAGMA integrity_check(1)");
   if (verdict != "ok") return Corrupt(verdict);
   const std::string tables =

@@ -263,9 +263,7 @@ TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
   ASSERT_TRUE(Eventually([&] { return agent_->node().View()->members.size() == 4; }, Seconds(60)));
 
   ASSERT_TRUE(Eventually(
-      [&] {
-        return Sotto({"lock", "voters", "set", lab_->name(0), "app", "other"}) == 0;
-      },
+      [&] { return Sotto({"lock", "voters", "set", lab_->name(0), "app", "other"}) == 0; },
       Seconds(60)))
       << output_;
   ASSERT_TRUE(Eventually([&] { return !agent_->CheckVoters({{"app"}}, guard).ok(); }, Seconds(60)));

@@ -117,11 +117,7 @@ TEST_P(Eviction, OutlastsNewerKeysThatTheEvictedHostHas) {
   for (int i = 0; i < 2; ++i) ASSERT_EQ(Keys(1, {"rotate"}), 0) << last_;
   const std::string shared = SealsWith(2);
   lab_->relay()->Heal();
-  EXPECT_TRUE(Eventually(
-      [&] {
-        return HaveOneKey({0, 1}) && SealsWith(0) != shared;
-      },
-      Seconds(60)))
+  EXPECT_TRUE(Eventually([&] { return HaveOneKey({0, 1}) && SealsWith(0) != shared; }, Seconds(60)))
       << lab_->LogOf(0);
   EXPECT_EQ(SealsWith(2), shared);
 }
@@ -141,11 +137,7 @@ TEST_P(Eviction, ChangesTheKeyWithoutTheCommand) {
         Seconds(30)));
   }  // kills the command
   lab_->process(1)->Signal(SIGCONT);
-  EXPECT_TRUE(Eventually(
-      [&] {
-        return HaveOneKey({0, 1}) && SealsWith(0) != first;
-      },
-      Seconds(60)))
+  EXPECT_TRUE(Eventually([&] { return HaveOneKey({0, 1}) && SealsWith(0) != first; }, Seconds(60)))
       << lab_->LogOf(0);
 }
 

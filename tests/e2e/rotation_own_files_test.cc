@@ -69,11 +69,8 @@ TEST_P(OwnFiles, AHostThatWasDownReceivesTheKeyWhenItReturns) {
 
 TEST_P(OwnFiles, RotationsOnBothSidesOfAPartitionConverge) {
   lab_->relay()->Partition({{0}, {1, 2}}, RelayStreams::kClose);
-  ASSERT_TRUE(Eventually(
-      [&] {
-        return lab_->AllAgree({0}, {0}) && lab_->AllAgree({1, 2}, {1, 2});
-      },
-      Seconds(30)))
+  ASSERT_TRUE(Eventually([&] { return lab_->AllAgree({0}, {0}) && lab_->AllAgree({1, 2}, {1, 2}); },
+                         Seconds(30)))
       << Views();
   ASSERT_EQ(Keys(0, {"rotate"}), 0) << last_;
   ASSERT_EQ(Keys(0, {"rotate"}), 0) << last_;

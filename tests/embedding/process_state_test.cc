@@ -82,13 +82,13 @@ std::map<std::string, std::string> ProcessState() {
     if (line.starts_with("Umask") || line.starts_with("SigBlk")) state[line] = "set";
   }
   for (int number = 1; number < NSIG; ++number) {
-    struct sigaction action {};
+    struct sigaction action{};
     sigaction(number, nullptr, &action);
     state[absl::StrCat("signal ", number)] =
         absl::StrCat(reinterpret_cast<uintptr_t>(action.sa_handler));
   }
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
-    struct stat file {};
+    struct stat file{};
     fstat(fd, &file);
     state[absl::StrCat("stream ", fd)] =
         absl::StrCat(file.st_ino, " ", fcntl(fd, F_GETFL), " ", fcntl(fd, F_GETFD));

@@ -38,7 +38,7 @@ const std::map<std::string, bool ChaosOptions::*> kKinds = {
     {"  crash", &ChaosOptions::crashes},        {"  leave", &ChaosOptions::leaves},
     {"  restart", &ChaosOptions::restarts},     {"  break", &ChaosOptions::connection_resets}};
 
-ChaosOptions Only(bool ChaosOptions::*wanted) {
+ChaosOptions Only(bool ChaosOptions::* wanted) {
   ChaosOptions options{.duration = 30s, .fault_duration_max = 5s};
   for (const auto& [text, kind] : kKinds) options.*kind = kind == wanted;
   return options;

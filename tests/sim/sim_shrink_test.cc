@@ -123,8 +123,7 @@ TEST(ShrinkTest, StopsAtItsLimitOfReruns) {
                                .crashes = false,
                                .leaves = false,
                                .restarts = false};
-    Chaos<Starts> chaos(
-        sim, [](Cluster&) { return std::make_unique<Starts>(); }, options);
+    Chaos<Starts> chaos(sim, [](Cluster&) { return std::make_unique<Starts>(); }, options);
     ASSERT_TRUE(chaos.Run([](Starts&, uint32_t) {}));
     const size_t resets = LinesWith(sim.Report(), "break the streams").size();
     if (runs == 1) resets_max = resets;

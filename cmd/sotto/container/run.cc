@@ -86,7 +86,7 @@ void RemoveGroupAccess(const fs::path& path) {
 // Kubernetes opens every file of a volume to the pod's fsGroup at each mount. The top directory is
 // closed last, so that an interrupted call is repeated. Other programs' files are not changed.
 void CloseNodeDirectory(const std::string& directory) {
-  struct stat top {};
+  struct stat top{};
   if (stat(directory.c_str(), &top) != 0 || top.st_uid != geteuid() ||
       (top.st_mode & (S_IWGRP | S_IWOTH)) != S_IWGRP) {
     return;
@@ -132,7 +132,7 @@ absl::StatusOr<Descriptor> LockNodeDirectory(const std::string& directory) {
   Descriptor lock(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (made.ok() && !lock.ok()) {
     const int error = errno;
-    struct stat info {};
+    struct stat info{};
     if (error != EROFS && lstat(path.c_str(), &info) == 0) {
       return LockFileUnusable(path, info.st_uid, error);
     }

@@ -70,7 +70,7 @@ absl::Status AddPem(const std::string& source, const std::string& name, Archive*
 // Adds a file, or a directory with the files up to `depth` levels below it.
 absl::Status AddTree(const std::string& path, const std::string& name, int depth,
                      Archive* archive) {
-  struct stat info {};
+  struct stat info{};
   // A file that sottod has deleted since the listing is no longer part of the state.
   if (stat(path.c_str(), &info) != 0 && errno == ENOENT) return absl::OkStatus();
   if (!S_ISDIR(info.st_mode) || depth == 0) {
@@ -177,7 +177,7 @@ absl::StatusOr<Archive> Snapshot(const ConfigResult& loaded, const HostPlace& pl
 // Only an earlier backup is replaced.
 absl::Status WriteBackup(const std::string& path, const std::string& bytes) {
   if (!FileExists(path)) return AtomicCreate(path, bytes, 0600);
-  struct stat info {};
+  struct stat info{};
   std::string start(kArchiveMagic.size(), '\0');
   const bool is_file = lstat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode);
   if (is_file) std::ifstream(path).read(start.data(), static_cast<std::streamsize>(start.size()));

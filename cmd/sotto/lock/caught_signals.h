@@ -35,7 +35,7 @@ class CaughtSignals {
   void Add(std::initializer_list<int> signals) {
     if (!fd_.ok()) return;
     for (const int signal : signals) {
-      struct sigaction action {};
+      struct sigaction action{};
       sigaction(signal, nullptr, &action);
       if (action.sa_handler != SIG_IGN) sigaddset(&set_, signal);
     }

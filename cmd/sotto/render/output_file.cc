@@ -108,7 +108,7 @@ absl::Status OutputFile::StoreLists(std::string_view lists) const {
 
 absl::StatusOr<bool> OutputFile::Replace(std::string_view text) {
   if (HasText(text)) return false;
-  struct stat old {};
+  struct stat old{};
   const bool exists = stat(path_.c_str(), &old) == 0;
   const std::string candidate = Hidden("new");
   const absl::Cleanup remove = [&] { unlink(candidate.c_str()); };

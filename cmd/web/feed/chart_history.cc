@@ -37,7 +37,7 @@ void ChartHistory::AddRates(const api::Status& status, Sample* sample) {
   // The counters start at 0 when the daemon restarts.
   const bool is_same_run = counters_ && counters_->boot_id == now.boot_id;
   const Counters before = is_same_run ? *counters_ : Counters();
-  const auto rate = [&](uint64_t Counters::*counter) {
+  const auto rate = [&](uint64_t Counters::* counter) {
     if (!is_same_run || now.up_s <= before.up_s || now.*counter < before.*counter) {
       return kUnknownValue;
     }
@@ -82,7 +82,7 @@ std::string ChartHistory::Json(const std::string& member) const {
     return absl::StrCat(out, R"(,"rtt_ms":[)", absl::StrJoin(series, ",", AppendChartValue),
                         "]}\n");
   }
-  const auto add = [&](const char* name, float Sample::*field) {
+  const auto add = [&](const char* name, float Sample::* field) {
     const auto value = [&](std::string* to, const Sample& one) {
       AppendChartValue(to, one.*field);
     };

@@ -18,7 +18,7 @@ constexpr Duration kDiskCheckInterval = Duration::Seconds(15);
 constexpr size_t kTestFileBytes = 16 * 1024;  // about one SQLite transaction
 
 bool LooksWritable(const std::string& directory) {
-  struct statvfs disk {};
+  struct statvfs disk{};
   return access(directory.c_str(), W_OK) == 0 && statvfs(directory.c_str(), &disk) == 0 &&
          (disk.f_blocks == 0 || disk.f_bavail * disk.f_frsize >= kTestFileBytes) &&
          (disk.f_files == 0 || disk.f_favail > 0);

@@ -76,7 +76,7 @@ std::string ReadPrivateKey(const std::string& path, std::optional<uid_t> owner) 
 absl::Status ReplaceFile(const AgentConfig& config, const std::string& path,
                          const std::string& text, mode_t mode) {
   if (mode != 0600 && ReadPlainFile(path).value_or("") == text) return absl::OkStatus();
-  struct stat old {};
+  struct stat old{};
   const bool exists = stat(path.c_str(), &old) == 0;
   const std::string next = path + ".next";
   // A secret keeps at most the group's read permission.

@@ -182,10 +182,10 @@ void Disseminator::SendMessages(MemberEntry& member, std::vector<Message> messag
   if (WastesBroadcasts(ctx_.options, members_, member)) return Send(member, std::move(packet));
   queue_.DropExpired(ctx_.now);
   for (StatementRef& statement : queue_.Take({.bytes = bytes_max - std::min(bytes_max, used),
-                                 .entries_max = kStatementsPerPacket,
-                                 .transmit_limit = TransmitLimit(),
-                                 .to = member.name,
-                                 .except = accusation.get()})) {
+                                              .entries_max = kStatementsPerPacket,
+                                              .transmit_limit = TransmitLimit(),
+                                              .to = member.name,
+                                              .except = accusation.get()})) {
     packet.statements.push_back(std::move(statement));
   }
   Send(member, std::move(packet));

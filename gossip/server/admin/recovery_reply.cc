@@ -18,8 +18,7 @@ std::shared_ptr<const SecretBytes> SpliceRecovery(SecretBytes recovery, std::str
   body->resize(at);
 
   // Only a comment in the key file can have such bytes, and they may not be UTF-8.
-  std::ranges::replace_if(
-      recovery.mutable_view(), [](uint8_t byte) { return byte > '~'; }, '?');
+  std::ranges::replace_if(recovery.mutable_view(), [](uint8_t byte) { return byte > '~'; }, '?');
   constexpr size_t kEscapeBytesMax = 6;
   SecretBytes space(recovery.size() * kEscapeBytesMax + kEmptyString.size());
   boost::json::serializer serializer;

@@ -35,7 +35,7 @@ absl::Status JudgeAdminFolder(const std::string& folder, const struct stat& info
 absl::Status CheckAdminPlace(const std::string& path, std::optional<uid_t> service) {
   const std::filesystem::path folder = std::filesystem::path(path).parent_path();
   const std::string name = folder.empty() ? "." : folder.string();
-  struct stat info {};
+  struct stat info{};
   if (stat(name.c_str(), &info) != 0) {
     // The start makes this one folder; what is right below /run is made by the service manager.
     const std::string above = folder.parent_path().empty() ? "." : folder.parent_path().string();

@@ -31,7 +31,7 @@ constexpr std::string_view kKey = "sync.tls.key";
 constexpr std::string_view kCrl = "sync.tls.crl";
 
 bool IsReadableByOthers(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return !IsVariableSource(path) && stat(path.c_str(), &info) == 0 && (info.st_mode & 077) != 0;
 }
 

@@ -154,7 +154,7 @@ class AddressChecker {
 
 void CheckStateDir(const Config& config, std::vector<ConfigFinding>* findings) {
   std::string folder = config.node.state_dir;
-  struct stat info {};
+  struct stat info{};
   // A folder that is missing will be made: then the nearest one above it counts.
   while (stat(folder.c_str(), &info) != 0 && folder != "/" && folder != ".") {
     folder = FolderOf(folder);

@@ -130,7 +130,7 @@ void CheckMembership(Unit& unit, const Config::Admin& admin, std::vector<ConfigF
       if (word == admin.group || word == std::to_string(*id)) return;
     }
   }
-  struct stat directory {};
+  struct stat directory{};
   const bool is_inherited = stat(fs::path(admin.socket).parent_path().c_str(), &directory) == 0 &&
                             (directory.st_mode & S_ISGID) != 0 && directory.st_gid == *id;
   if (is_inherited) return;

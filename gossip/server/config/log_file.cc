@@ -49,7 +49,7 @@ bool MayWrite(const std::string& path, const struct stat& info, std::optional<ui
 }
 
 bool IsReadOnly(const std::string& path) {
-  struct statvfs info {};
+  struct statvfs info{};
   return statvfs(path.c_str(), &info) == 0 && (info.f_flag & ST_RDONLY) != 0;
 }
 
@@ -58,7 +58,7 @@ absl::Status CheckFolder(const std::string& path, std::optional<uid_t> user) {
   namespace fs = std::filesystem;
   fs::path folder = fs::path(path).parent_path();
   if (folder.empty()) folder = ".";
-  struct stat info {};
+  struct stat info{};
   while (stat(folder.c_str(), &info) != 0) {
     if (errno != ENOENT) return Failed(folder.string(), errno);
     const fs::path above = folder.parent_path();
@@ -76,7 +76,7 @@ absl::Status CheckFolder(const std::string& path, std::optional<uid_t> user) {
 }  // namespace
 
 absl::Status CheckLogFile(const std::string& path, std::optional<uid_t> user) {
-  struct stat info {};
+  struct stat info{};
   if (stat(path.c_str(), &info) != 0) {
     return errno == ENOENT ? CheckFolder(path, user) : Failed(path, errno);
   }
@@ -91,7 +91,7 @@ absl::Status CheckLogFile(const std::string& path, std::optional<uid_t> user) {
 }
 
 absl::StatusOr<int> OpenLogFile(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   int flags = O_WRONLY | O_APPEND | O_CREAT;
   if (stat(path.c_str(), &info) != 0) {
     std::error_code error;  // other causes show below

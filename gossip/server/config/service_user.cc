@@ -27,7 +27,7 @@ std::optional<gid_t> FindGroupId(const std::string& name) {
 }
 
 ServiceUser::ServiceUser(const std::string& state_dir) {
-  struct stat folder {};
+  struct stat folder{};
   if (geteuid() != 0 || stat(state_dir.c_str(), &folder) != 0 || folder.st_uid == 0) return;
   root_group_ = getegid();
   root_groups_.resize(static_cast<size_t>(std::max(getgroups(0, nullptr), 0)));

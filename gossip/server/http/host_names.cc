@@ -28,7 +28,7 @@ std::string HostOf(std::string_view header) {
 
 std::vector<std::string> SearchedDomains() {
   std::vector<std::string> out;
-  struct __res_state state {};
+  struct __res_state state{};
   if (res_ninit(&state) != 0) return out;
   for (char* const* domain = state.dnsrch; *domain != nullptr; ++domain) out.emplace_back(*domain);
   res_nclose(&state);

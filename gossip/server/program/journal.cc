@@ -12,7 +12,7 @@ namespace sotto {
 bool IsJournal() {
   // JOURNAL_STREAM has the device and inode of systemd's stream. A redirected stderr differs.
   const char* stream = std::getenv("JOURNAL_STREAM");
-  struct stat info {};
+  struct stat info{};
   if (stream == nullptr || fstat(STDERR_FILENO, &info) != 0) return false;
   return absl::StrCat(info.st_dev, ":", info.st_ino) == stream;
 }

@@ -301,8 +301,7 @@ TEST(DnsZones, AnswerAsOneZoneOfAllInstancesWould) {
   for (int step = 0; step < 400; ++step) {
     catalog.Change();
     const auto whole = std::make_shared<const Zone>(WholeZone(*catalog.state(), *catalog.view()));
-    Responder reference(
-        "s.test", [&whole](const Labels&) { return whole; }, options);
+    Responder reference("s.test", [&whole](const Labels&) { return whole; }, options);
     for (const std::string& name : names) {
       if (catalog.Pick(2) == 0) continue;  // so that some zones miss several changes
       const Wire query =

@@ -108,10 +108,7 @@ TEST_F(AgentStart, NamesTheBadOptionBeforeItUsesTheToken) {
       {[](AgentOptions& o) { o.node.name = "a b"; }, "MEMBER_NAME_INVALID", "name"},
       {[](AgentOptions& o) { o.gossip.bind.clear(); }, "OPTIONS_INVALID", "gossip.bind"},
       {[](AgentOptions& o) { o.gossip.bind = {"no port"}; }, "ADDRESS_INVALID", "bind"},
-      {[](AgentOptions& o) {
-         o.node.tags.resize(2, Tag{"a", "1"});
-       },
-       "TAGS_INVALID", "tags"},
+      {[](AgentOptions& o) { o.node.tags.resize(2, Tag{"a", "1"}); }, "TAGS_INVALID", "tags"},
       {[](AgentOptions& o) { o.store.poll = Duration(); }, "OPTIONS_INVALID", "store.poll"},
       {[](AgentOptions& o) { o.store.when_down = "x"; }, "OPTIONS_INVALID", "store.when_down"},
       {[](AgentOptions& o) { o.rotation.frames_max = -1; }, "OPTIONS_INVALID", "rotation"},

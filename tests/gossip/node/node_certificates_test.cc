@@ -162,7 +162,7 @@ TEST_F(NodeTest, WhatIsWrongWithACertificateNamesTheFieldAndTheFile) {
   const auto outsiders = CreateAuthority(kCluster, SigningKeyKind::kP256, now_ - 3'600);
   ASSERT_TRUE(outsiders.ok());
   struct Case {
-    std::string TlsMaterial::*field;
+    std::string TlsMaterial::* field;
     std::string text;
     std::string code, begins;
   };

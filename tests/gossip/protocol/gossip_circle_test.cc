@@ -26,10 +26,7 @@ class GossipCircleTest : public ::testing::Test {
 };
 
 TEST_F(GossipCircleTest, CoversAllMembersOfASmallCluster) {
-  EXPECT_TRUE(circle_
-                  .Pick(
-                      kFanout, 0, [] { return 0u; }, rng_)
-                  .empty());
+  EXPECT_TRUE(circle_.Pick(kFanout, 0, [] { return 0u; }, rng_).empty());
   for (uint32_t member = 0; member < 5; ++member) circle_.Insert(member, member + 1, rng_);
   std::set<uint32_t> seen;
   for (int i = 0; i < 100; ++i) {

@@ -137,7 +137,9 @@ TEST(Outbox, ADeviceThatIsFullIsNoReasonToStop) {
 TEST(Outbox, WhatWaitsGoesOutAfterItsEnd) {
   int ends[2];
   ASSERT_EQ(pipe2(ends, O_CLOEXEC), 0);
-  { Outbox(LinesTo(ends[1], true), WithCount(1000)).Put("last words"); }
+  {
+    Outbox(LinesTo(ends[1], true), WithCount(1000)).Put("last words");
+  }
   EXPECT_EQ(ReadUntil(ends[0], "\n"), "last words\n");
   close(ends[0]);
 }

@@ -146,9 +146,8 @@ TEST_F(NodeStateTest, ConcurrentWritersLoseNoUpdate) {
   std::thread other(write, "x");
   write("y");
   other.join();
-  EXPECT_TRUE(Eventually([&] {
-    return KeysAt(*b, "a") == StateEntries{{"x", "500"}, {"y", "500"}};
-  }));
+  EXPECT_TRUE(
+      Eventually([&] { return KeysAt(*b, "a") == StateEntries{{"x", "500"}, {"y", "500"}}; }));
 }
 
 TEST_F(NodeStateTest, ALateJoinNeverGivesAnEmptyList) {

@@ -168,9 +168,8 @@ void CaCluster::EvictStranger(const Host& host) {
 }
 
 void CaCluster::LockOut(const Host& host, const Host& absent) {
-  Run(host, "lock_out", [&absent](SimNode& node) {
-    return node.agent().ca->Rotate({"", {absent.name}});
-  });
+  Run(host, "lock_out",
+      [&absent](SimNode& node) { return node.agent().ca->Rotate({"", {absent.name}}); });
   Expect(30'000, [&] {
     return IsRotatingCa(*NodeOf(host.name)->Trust()) ? "finish: the lock-out has no effect" : "";
   });

@@ -15,7 +15,7 @@ namespace sotto {
 namespace {
 
 mode_t ModeOf(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return stat(path.c_str(), &info) == 0 ? info.st_mode & 07777 : 0;
 }
 

@@ -74,7 +74,7 @@ std::string TrafficText(const Look& look, const std::optional<Look>& before) {
   const api::FrameCounts& then = before->status.data.frames;
   const double seconds =
       std::max(std::chrono::duration<double>(look.at - before->at).count(), 0.001);
-  const auto rate = [&](uint64_t api::FrameCounts::*counter) {
+  const auto rate = [&](uint64_t api::FrameCounts::* counter) {
     const uint64_t a = then.*counter, b = now.*counter;
     return b < a ? 0.0 : static_cast<double>(b - a) / seconds;
   };

@@ -31,7 +31,7 @@ Field Minutes(const char* name, const RowText& time) {
 
 // Only the database shows who has an old key. Without it, the list is not complete.
 Field PartOfKnown(const char* name, const api::Response<std::vector<api::Key>>& list,
-                  uint64_t api::Key::*part) {
+                  uint64_t api::Key::* part) {
   const std::vector<api::Key>& rows = list.data;
   const auto text = [part, is_complete = list.complete](const api::Key& key) {
     const bool is_old = key.state == "retired" || key.state == "removed";

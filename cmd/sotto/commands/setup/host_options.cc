@@ -73,8 +73,8 @@ bool ServiceCanRead(const HostPlace& place, const std::string& file) {
   for (const char* hidden : {"/root/", "/home/", "/run/user/", "/tmp/", "/var/tmp/", "/dev/"}) {
     if (path.starts_with(hidden) || file.starts_with(hidden)) return false;
   }
-  struct stat state {};
-  struct stat info {};
+  struct stat state{};
+  struct stat info{};
   if (stat(place.state_dir.c_str(), &state) != 0 || stat(path.c_str(), &info) != 0 ||
       info.st_uid != state.st_uid) {
     return false;

@@ -114,7 +114,7 @@ absl::Status MakeStateDirectory(const ConfiguredHost& host) {
   const std::string& path = host.config.node.state_dir;
   if (FileExists(path)) return absl::OkStatus();
   SOTTO_RETURN_IF_ERROR(MakeFolders(path, 0700));
-  struct stat owner {};
+  struct stat owner{};
   const passwd* service = host.place.is_service ? getpwnam("sotto") : nullptr;
   if (service != nullptr) {
     owner.st_uid = service->pw_uid;

@@ -31,8 +31,7 @@ void Collect(const std::string& directory, const std::function<bool(std::string_
 std::vector<std::string> UnfinishedWritesOf(const std::string& path) {
   const std::string file = fs::path(path).filename();
   std::vector<std::string> paths;
-  Collect(
-      FolderOf(path), [&file](std::string_view name) { return name == file; }, &paths);
+  Collect(FolderOf(path), [&file](std::string_view name) { return name == file; }, &paths);
   return paths;
 }
 

@@ -42,7 +42,7 @@ TEST_F(RenewedPairTest, ReplacesTheConfiguredPair) {
   const std::string fingerprint = UseRenewedPair(folder_.path(), &pair);
   EXPECT_EQ(pair.certificate_pem, renewed_.certificate_pem);
   EXPECT_EQ(pair.key_pem, renewed_.key_pem);
-  struct stat info {};
+  struct stat info{};
   ASSERT_EQ(stat(path_.c_str(), &info), 0);
   EXPECT_EQ(info.st_mode & 0777, 0600u);
   // A second renewal, with the configured pair unchanged.

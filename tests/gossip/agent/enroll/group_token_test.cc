@@ -358,8 +358,7 @@ TEST_F(GroupTest, AnIssuerRemembersABoundedNumberOfHosts) {
                      {absl::StrCat("web-", i), "key", static_cast<int64_t>(i) + 1}});
   }
   const auto copy = [&] {
-    return book.CopyGroupTokens(
-        {token}, [](const auto&) { return "key"; }, hosts, 1);
+    return book.CopyGroupTokens({token}, [](const auto&) { return "key"; }, hosts, 1);
   };
   EXPECT_THAT(copy(), IsOkAndHolds(IsEmpty())) << "all are members";
   hosts.resize(1);
@@ -381,7 +380,7 @@ TEST_F(GroupTest, ACutOffIssuerReusesNoName) {
 }
 
 TEST(DueToForget, ACutOffMemberWaitsUnlessItIsTheOnlyPermanentOne) {
-  for (bool Standing::*flag : {&Standing::isolated, &Standing::minority}) {
+  for (bool Standing::* flag : {&Standing::isolated, &Standing::minority}) {
     NodeView view;
     for (const char* name : {"a", "b", "e"}) view.members.emplace_back().name = name;
     const auto claims = std::make_shared<AliveClaims>();

@@ -360,7 +360,7 @@ TEST_F(InvitationsTest, TheFileContainsNoTokenSecret) {
   EXPECT_THAT(file, HasSubstr("gw-2"));
   EXPECT_TRUE(search.FindIn(file).empty());
   EXPECT_FALSE(search.FindIn(file + SecretOf(*token)).empty());
-  struct stat info {};
+  struct stat info{};
   ASSERT_EQ(stat(Path().c_str(), &info), 0);
   EXPECT_EQ(info.st_mode & 0777, 0600u);
 }

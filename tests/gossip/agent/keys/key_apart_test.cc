@@ -31,7 +31,7 @@ TEST_F(KeyApartTest, RemembersNamesUntilThereIsNone) {
   SOTTO_ASSERT_OK(apart.Set({}));
   EXPECT_NE(access(file_.c_str(), F_OK), 0);
   SOTTO_ASSERT_OK(apart.Set({"gw-3", "gw-2"}));
-  struct stat info {};
+  struct stat info{};
   ASSERT_EQ(stat(file_.c_str(), &info), 0);
   EXPECT_EQ(info.st_mode & 0777u, 0600u);
   EXPECT_THAT(KeyApart(dir_.path()).names(), ElementsAre("gw-2", "gw-3"));

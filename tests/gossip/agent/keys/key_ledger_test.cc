@@ -453,8 +453,7 @@ class RosterTest : public testing::Test {
       member.state = state;
       member.claims = claims;
     }
-    roster_->Update(
-        view, [&](const std::string&) { return admitted_ms; }, ephemeral_s_);
+    roster_->Update(view, [&](const std::string&) { return admitted_ms; }, ephemeral_s_);
     SOTTO_EXPECT_OK(roster_->Save());
     return roster_->Get();
   }

@@ -280,8 +280,8 @@ TEST(KeysAtScale, ARotationWaitsForTheLastMember) {
 TEST(KeysAtScale, TheCacheHasTheActiveKeyBeforeTheNodeUsesIt) {
   const TempDir dir;
   const KeyCachePlace place{dir.path(), kCluster, "n1"};
-  const auto keeper = std::make_shared<KeyCacheKeeper>(
-      place, [](const LogRecord&) {}, /*allows_plain=*/true);
+  const auto keeper =
+      std::make_shared<KeyCacheKeeper>(place, [](const LogRecord&) {}, /*allows_plain=*/true);
   keeper->SetKeks(nullptr);
   LargeCluster cluster(32, 0, DatabaseKind::kFile, keeper);
   uint64_t used = 0;

@@ -27,9 +27,8 @@ class LeaseMachineTest : public ::testing::Test {
   Result Name(size_t host, const std::vector<std::string>& voters,
               std::optional<uint64_t> floor = std::nullopt,
               const std::vector<std::string>& gone = {}) {
-    return world_.Await(host, [&](Machine& m, uint64_t op) {
-      m.changer().Begin(op, {voters, floor, gone});
-    });
+    return world_.Await(
+        host, [&](Machine& m, uint64_t op) { m.changer().Begin(op, {voters, floor, gone}); });
   }
   void NameThree() { ASSERT_EQ(Name(0, {"a", "b", "c"}).outcome, Outcome::kOk); }
   Result Acquire(size_t host, const std::string& name = "job", Duration wait = {},
@@ -374,10 +373,7 @@ TEST_F(LeaseMachineTest, AllHostsCanNameTheSameVotersAtOnce) {
   size_t done = 0;
   for (size_t host = 0; host < world_.size(); ++host) {
     world_.Do(
-        host,
-        [](Machine& m, uint64_t op) {
-          m.changer().Begin(op, {{"a", "b", "c"}});
-        },
+        host, [](Machine& m, uint64_t op) { m.changer().Begin(op, {{"a", "b", "c"}}); },
         [&](const Result& result) { done += result.outcome == Outcome::kOk ? 1 : 0; });
   }
   world_.RunFor(kSecond * 5);
