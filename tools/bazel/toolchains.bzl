@@ -9,6 +9,7 @@ load(
     "LLVM",
     "SEARCH_VARIABLES",
     "find_clang",
+    "find_commands",
     "find_compiler",
     "find_missing",
     "is_current",
@@ -21,7 +22,14 @@ def _default_toolchain_impl(context):
     # Bazel would keep a toolchain with the old compiler after tools/setup has installed a new one.
     if not is_current(context, compiler):
         fail(describe_missing(find_missing(context)))
-    cc_autoconf_impl(context, {"gcc": context.which(compiler) if "/" not in compiler else compiler})
+    cc_autoconf_impl(context, {"gcc": compiler if "/" in compiler else context.which(compiler)})
+
+    # Users install optimised programs, and a service cannot read a compiler in a home directory.
+    commands = find_commands(context)
+    if compiler == "%s/gcc" % commands:
+        flags = "opt_link_flags = ["
+        static = '"@%s/static.flags", ' % commands
+        context.file("BUILD", context.read("BUILD").replace(flags, flags + static))
 
 _default_toolchain = repository_rule(
     implementation = _default_toolchain_impl,

@@ -1,6 +1,5 @@
 """Tests tools/compiler. In `Search`, the compilers and micromamba are mocks."""
 
-import os
 import shutil
 import subprocess
 import tempfile
@@ -8,7 +7,7 @@ import unittest
 from pathlib import Path
 
 TOOLS = Path(__file__).resolve().parents[1]
-REAL = "bash cat chmod cp dirname ln mkdir mktemp mv realpath rm sha256sum".split()
+REAL = "bash cat chmod cp dirname ln mkdir mktemp mv realpath rm sed sha256sum".split()
 CONDA_GCC = "mock-conda-linux-gnu-gcc"
 
 GCC = """\
@@ -109,14 +108,23 @@ class Search(unittest.TestCase):
 
 
 class RealCompilers(unittest.TestCase):
-    def test_each_command_builds_a_cxx23_program_that_runs(self):
-        work = self.enterContext(tempfile.TemporaryDirectory())
-        directory = subprocess.check_output([TOOLS / "compiler"], text=True).strip()
-        for name in ("g++", "clang++"):
-            subprocess.run([f"{directory}/{name}", "-std=c++23", "-xc++", "-", "-o", name],
-                           input=(TOOLS / "compiler_check.cc").read_text() + USES_CXX23, text=True,
-                           cwd=work, check=True)
-            self.assertEqual(subprocess.check_output([os.path.join(work, name)]), b"3")
+    def setUp(self):
+        self.program = Path(self.enterContext(tempfile.TemporaryDirectory()), "program")
+        self.directory = subprocess.check_output([TOOLS / "compiler"], text=True).strip()
+
+    def build_and_run(self, name, *flags):
+        subprocess.run(
+            [f"{self.directory}/{name}", "-std=c++23", "-xc++", "-", *flags, "-o", self.program],
+            input=(TOOLS / "compiler_check.cc").read_text() + USES_CXX23, text=True, check=True)
+        self.assertEqual(subprocess.check_output([self.program]), b"3")
+
+    def test_clang_builds_a_cxx23_program(self):
+        self.build_and_run("clang++")
+
+    def test_a_static_program_needs_no_file_of_the_compiler(self):
+        self.build_and_run("g++", f"@{self.directory}/static.flags")
+        self.assertNotRegex(subprocess.check_output(["readelf", "-d", self.program], text=True),
+                            r"libstdc\+\+|RPATH|RUNPATH")
 
 
 if __name__ == "__main__":

@@ -77,30 +77,8 @@ def _debian_release(machine: Machine, component: Component) -> str:
     return "13" if machine.is_from_debian_13(component.package) else "12"
 
 
-def _libstdcxx(machine: Machine) -> str:
-    return os.path.realpath(output(machine.compiler, "-print-file-name=libstdc++.a"))
-
-
-def libstdcxx_options(machine: Machine) -> list[str]:
-    """Link options for a program that needs no file of the compiler at run time."""
-    archive = _libstdcxx(machine)
-    digest = hashlib.sha256(f"{machine.compiler} {archive} {gcc_version()}".encode())
-    directory = f"{cache_directory()}/libstdc++-{digest.hexdigest()[:12]}"
-    if not os.path.isdir(directory):
-        partial = tempfile.mkdtemp(dir=cache_directory())
-        os.symlink(archive, f"{partial}/libstdc++.a")
-        if not machine.root:
-            # conda-forge's GCC adds a library search path to the link command that is built in.
-            command, = re.findall(r"^\*link_command:\n.*", output(machine.compiler, "-dumpspecs"),
-                                  re.M)
-            with open(f"{partial}/specs", "w", encoding="utf-8") as specs:
-                specs.write(command + "\n")
-        publish(partial, directory)
-    return [f"-L{directory}", *([] if machine.root else [f"-specs={directory}/specs"])]
-
-
 def _archives(machine: Machine) -> list[str]:
-    found = [_libstdcxx(machine)]
+    found = [os.path.realpath(output(machine.compiler, "-print-file-name=libstdc++.a"))]
     for library in _with_dependencies(machine, LIBRARIES):
         root = machine.overlay if machine.is_from_debian_13(library.package) else machine.root
         directory = glob.escape(f"{root}/usr/lib/{machine.triplet}")
@@ -139,7 +117,7 @@ def link_options(machine: Machine) -> list[str]:
         publish(partial, directory)
     return [f"-L{directory}", f"{directory}/runtime.o", f"{directory}/archives", "-lm",
             f"-Wl,--version-script={directory}/exports", "-Wl,--gc-sections",
-            *libstdcxx_options(machine)]
+            *machine.static_flags]
 
 
 def bazel_flags(machine: Machine) -> list[str]:

@@ -63,18 +63,6 @@ class Sbom(unittest.TestCase):
         self.assertGreaterEqual(int(library["version"].split(".")[0]), 16)
 
 
-class CxxLibrary(unittest.TestCase):
-    def test_a_program_needs_no_file_of_the_compiler(self):
-        with tempfile.TemporaryDirectory() as work:
-            Path(work, "main.cc").write_text(
-                '#include <iostream>\nint main() { std::cout << "ran"; }\n', "ascii")
-            machine.output("gcc", "main.cc", "-lstdc++", "-lm",
-                           *bundled.libstdcxx_options(machine.native()), cwd=work)
-            self.assertEqual(machine.output(f"{work}/a.out"), "ran")
-            self.assertNotRegex(machine.output("readelf", "--dynamic", f"{work}/a.out"),
-                                r"libstdc\+\+|RPATH|RUNPATH")
-
-
 class Image(unittest.TestCase):
     def test_the_image_has_linked_and_loaded_libraries(self):
         entries = image.files(machine.native(), {"true": "/bin/true"})

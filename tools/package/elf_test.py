@@ -6,7 +6,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import bundled, elf, machine  # noqa: E402
+from package import elf, machine  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 NATIVE = machine.native().architecture
@@ -16,8 +16,7 @@ def problems(source: str, *options: str, architecture: str = NATIVE) -> list[str
     with tempfile.TemporaryDirectory() as work:
         with open(f"{work}/main.c", "w", encoding="ascii") as file:
             file.write(source)
-        machine.output("gcc", "main.c", *options, *bundled.libstdcxx_options(machine.native()),
-                       cwd=work)
+        machine.output("gcc", "main.c", *options, *machine.native().static_flags, cwd=work)
         return elf.problems(f"{work}/a.out", architecture)
 
 

@@ -91,6 +91,11 @@ class Machine(NamedTuple):
         return f"{self.root}/clang" if self.root else native_compiler()
 
     @property
+    def static_flags(self) -> list[str]:
+        """Link options with which a program needs no file of the native GCC at run time."""
+        return [] if self.root else [f"@{os.path.dirname(self.compiler)}/static.flags"]
+
+    @property
     def emulator(self) -> list[str]:
         """Precedes a command that runs one of this machine's programs."""
         return [f"qemu-{PROCESSORS[self.architecture]}", "-L", self.root] if self.root else []

@@ -186,8 +186,7 @@ def build_all(config: str, machine: Machine) -> str:
     if is_debian_12():
         flags = bundled.bazel_flags(machine)
     else:
-        flags = [*machine.bazel_flags(),
-                 *(f"--linkopt={option}" for option in bundled.libstdcxx_options(machine))]
+        flags = [*machine.bazel_flags(), *(f"--linkopt={flag}" for flag in machine.static_flags)]
     # Unoptimised packages fold identical code too.
     return build.build(config, TARGETS, ["--define=sotto_icf=1", *flags])
 
