@@ -97,8 +97,8 @@ check_lint() {
   passed=$((passed + good)) skipped=$((skipped + skips))
 }
 
-# Debian's GCC compiles all product code for the packages, and the default GCC does so for the
-# examples. That also finds an include which only clang's precompiled header supplies.
+# GCC compiles all product code once, for the packages and the examples.
+# That also finds an include which only clang's precompiled header supplies.
 check_packaging() {
   local -x SOTTO_DEBS=$work/debs
   step "build the packages" 3600 tools/package/deb --out "$SOTTO_DEBS" --config fastbuild || return
@@ -290,11 +290,15 @@ check_boringssl() {
 # Runs on a clone of the last commit. Bazel cannot tell the compilers of two releases apart, so the
 # clone must not get this machine's .user.bazelrc with its disk cache.
 check_debian13() {
-  local debian=(tests/package/debian_root.py --keep check --mount "$work/debian13:/src" trixie)
+  local debian=(tests/package/debian_root.py --keep check --mount "$work/debian13:/src"
+    --mount "$work/gcc:$work/gcc" trixie)
+  local path="PATH=\$PATH:$work/gcc/bin"
   step "clone" 300 git clone --quiet . "$work/debian13" &&
-    step "setup on Debian 13" 3600 "${debian[@]}" --online "/src/tools/setup ci" &&
-    step "tools/demo on Debian 13" 3600 "${debian[@]}" "/src/tools/demo --once" &&
-    step ".ci/run on Debian 13" 7200 "${debian[@]}" /src/.ci/run
+    step "install GCC 16" 1800 micromamba create --yes --quiet --prefix "$work/gcc" \
+      --override-channels --channel conda-forge gxx_impl_linux-64=16 &&
+    step "setup on Debian 13" 3600 "${debian[@]}" --online "$path /src/tools/setup ci" &&
+    step "tools/demo on Debian 13" 3600 "${debian[@]}" "$path /src/tools/demo --once" &&
+    step ".ci/run on Debian 13" 7200 "${debian[@]}" "$path /src/.ci/run"
 }
 
 # The servers run as another user, so they cannot be installed in a private directory.
