@@ -109,7 +109,7 @@ absl::Status Set(WebSettings* out, std::string_view key, const std::string& valu
 
 // Converts a string, a boolean or a list of strings for Set(). Returns nullopt for other values.
 std::optional<std::string> TextOf(const toml::node& node) {
-  if (const auto text = node.value_exact<std::string>()) return *text;
+  if (auto text = node.value_exact<std::string>()) return text;
   if (const auto yes = node.value_exact<bool>()) return *yes ? "true" : "false";
   const toml::array* const list = node.as_array();
   if (list == nullptr) return std::nullopt;

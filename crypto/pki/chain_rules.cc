@@ -66,7 +66,7 @@ bssl::UniquePtr<T> ExtensionOf(const X509* x509, int nid) {
 }
 
 bool IsOneOf(int value, std::initializer_list<int> values) {
-  return std::ranges::find(values, value) != values.end();
+  return std::ranges::contains(values, value);
 }
 
 // ---- name constraints ---------------------------------------------------------------------------

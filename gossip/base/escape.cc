@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cstdint>
 #include <iterator>
+#include <memory>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/codecvt_internal.h"
@@ -82,8 +83,8 @@ bool IsNumber(std::string_view text) {
   if (text.starts_with('-') || text.starts_with('+')) text.remove_prefix(1);
   if (text.empty() || text[0] < '0' || text[0] > '9') return false;  // "inf" is none here
   double value = 0;
-  const char* end = text.data() + text.size();
-  return std::from_chars(text.data(), end, value).ptr == end;
+  const char* end = std::to_address(text.end());
+  return std::from_chars(std::to_address(text.begin()), end, value).ptr == end;
 }
 
 // Whether a spreadsheet that opens the line makes something else of the field than its text.

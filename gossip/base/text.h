@@ -3,7 +3,9 @@
 #define SOTTO_GOSSIP_BASE_TEXT_H_
 
 #include <algorithm>
+#include <charconv>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -42,6 +44,14 @@ inline std::string_view TakeUntil(std::string_view* text, char separator) {
   const std::string_view part = text->substr(0, text->find(separator));
   text->remove_prefix(std::min(text->size(), part.size() + 1));
   return part;
+}
+
+// Whether all of `text` is a decimal number that fits. It allows no spaces and no plus sign.
+template <typename Number>
+bool ParseDecimal(std::string_view text, Number* number) {
+  const char* const end = std::to_address(text.end());
+  const auto [stop, error] = std::from_chars(std::to_address(text.begin()), end, *number);
+  return error == std::errc() && stop == end;
 }
 
 }  // namespace sotto

@@ -113,7 +113,7 @@ absl::Status AppEvents::SendEvent(std::string_view name, std::string_view payloa
   return absl::OkStatus();
 }
 
-absl::StatusOr<QueryId> AppEvents::Query(QueryParams params, QueryReplyCallback on_reply,
+absl::StatusOr<QueryId> AppEvents::Query(const QueryParams& params, QueryReplyCallback on_reply,
                                          QueryEndCallback on_end) {
   if (context_.stopped()) {
     return StatusOfVerdict({SayVerdict::kNotReady, {}, 0}, "query", params.name);

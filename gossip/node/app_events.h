@@ -51,7 +51,7 @@ class AppEvents {
   AppEvents(NodeContext& context, StatementSigner& signer) : context_(context), signer_(signer) {}
 
   absl::Status SendEvent(std::string_view name, std::string_view payload, bool coalesce);
-  absl::StatusOr<QueryId> Query(QueryParams params, QueryReplyCallback on_reply,
+  absl::StatusOr<QueryId> Query(const QueryParams& params, QueryReplyCallback on_reply,
                                 QueryEndCallback on_end);
   absl::Status Answer(const QueryId& query, std::string_view payload);
 

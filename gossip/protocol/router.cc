@@ -277,8 +277,12 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
   int pings = kPingsPerPacket, relays = kRelaysPerPacket, wants = kWantsPerPacket;
   int event_offers = kEventOffersPerPacket, event_requests = kEventRequestsPerPacket;
   const auto spend = [this](int& left) {
-    if (left == 0) ++ctx.counters.ignored;
-    return left > 0 && left-- > 0;
+    if (left == 0) {
+      ++ctx.counters.ignored;
+      return false;
+    }
+    --left;
+    return true;
   };
   std::vector<Message> acks;
   for (const Message& message : messages) {

@@ -74,7 +74,7 @@ ServiceIndex::Instances InstancesIn(const StateDocument& document,
     const auto same =
         std::ranges::find_if(known, [&instance](const auto& one) { return *one == instance; });
     instances.push_back(
-        same != known.end() ? *same : std::make_shared<ServiceInstance>(std::move(instance)));
+        same != known.end() ? *same : std::make_shared<const ServiceInstance>(std::move(instance)));
     if (instances.size() == kServicesMax) break;
   }
   return instances;

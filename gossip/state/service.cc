@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <span>
-#include <system_error>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -79,13 +77,6 @@ bool IsServiceAddress(const std::string& address, uint16_t port) {
   return !IsUnroutable(*endpoint);
 }
 
-template <typename Number>
-bool ParseRecordNumber(std::string_view text, Number* number) {
-  const char* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, *number);
-  return error == std::errc() && stop == end;
-}
-
 absl::Status ValidateSharedCheck(const SharedCheck& check) {
   if (check.kind > SharedCheck::Kind::kUnknown) {
     return InvalidService("check.kind is not a value of its enum");
@@ -104,16 +95,16 @@ absl::Status ValidateSharedCheck(const SharedCheck& check) {
 std::optional<SharedCheck> ParseSharedCheck(std::string_view text) {
   const std::vector<std::string> words = absl::StrSplit(std::string(text), ' ');
   SharedCheck check{.kind = SharedCheck::Kind::kConnect};
-  if (words.size() < 2 || !ParseRecordNumber(words[1], &check.port)) return std::nullopt;
+  if (words.size() < 2 || !ParseDecimal(words[1], &check.port)) return std::nullopt;
   if (words[0] == "tcp" && words.size() == 2) return check;
-  if (words[0] != "http" || words.size() < 4 || !ParseRecordNumber(words[2], &check.timeout_ms)) {
+  if (words[0] != "http" || words.size() < 4 || !ParseDecimal(words[2], &check.timeout_ms)) {
     return std::nullopt;
   }
   check.kind = SharedCheck::Kind::kHttp;
   check.path = words[3];
   for (const std::string& word : std::span(words).subspan(4)) {
     uint16_t status = 0;
-    if (!ParseRecordNumber(word, &status)) return std::nullopt;
+    if (!ParseDecimal(word, &status)) return std::nullopt;
     check.statuses.insert(status);
   }
   return check;
@@ -139,13 +130,13 @@ void DecodeCheckPace(std::string_view field, std::string_view value, SharedCheck
   if (check->kind != SharedCheck::Kind::kHttp) return;
   for (const auto& [name, member] : kCheckPaceFields) {
     uint32_t number = 0;
-    if (field == name && ParseRecordNumber(value, &number)) check->*member = number;
+    if (field == name && ParseDecimal(value, &number)) check->*member = number;
   }
 }
 
 bool DecodeRecordField(std::string_view field, std::string_view value, Service* service) {
-  if (field == "port") return ParseRecordNumber(value, &service->port);
-  if (field == "weight") return ParseRecordNumber(value, &service->weight);
+  if (field == "port") return ParseDecimal(value, &service->port);
+  if (field == "weight") return ParseDecimal(value, &service->weight);
   if (field.starts_with(kLabelField) || field.starts_with(kWideLabelField)) {
     return service->labels.size() < kServiceLabelsMax &&
            service->labels.emplace(field.substr(field.find('.') + 1), value).second;

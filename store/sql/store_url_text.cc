@@ -19,10 +19,6 @@ namespace {
 constexpr std::string_view kHidden = "…";
 constexpr size_t kNameBytesMax = 63;
 
-bool Has(std::string_view text, std::string_view part) {
-  return text.find(part) != std::string_view::npos;
-}
-
 // A name and port, an address in brackets; what looks like a port and is none may be a password.
 bool IsHost(std::string_view text) {
   const size_t colon = text.ends_with(']') ? text.npos : text.rfind(':');
@@ -62,7 +58,7 @@ Parts Split(std::string_view url) {
   if (mark != all.npos) out.query = all.substr(mark + 1);
   const size_t at = rest.rfind('@');
   // A password with a "?" in it hides the "@" that ends it.
-  out.is_clear = at != rest.npos || !Has(all, "@");
+  out.is_clear = at != rest.npos || !all.contains("@");
   if (at != rest.npos) {
     out.before = rest.substr(0, at);
     rest.remove_prefix(at + 1);
@@ -87,14 +83,15 @@ std::string FixServer(const Parts& parts) {
                                  parts.before.empty() ? "" : "@", std::string(parts.hosts), "/",
                                  std::string(parts.database));
   bool is_good = ParseStoreUrl(url).ok();
-  bool had_password = Has(parts.before, ":");
+  bool had_password = parts.before.contains(":");
   const std::vector<std::string> parameters =
       absl::StrSplit(WithoutJsonEscapes(parts.query), '&', absl::SkipEmpty());
   // Twice: the place of a Unix socket may stand behind what needs one.
   for (int round = 0; round < 2; ++round) {
     for (const std::string& parameter : parameters) {
-      had_password |= Has(absl::AsciiStrToLower(parameter.substr(0, parameter.find('='))), "pass");
-      const std::string start = url + (Has(url, "?") ? "&" : "?");
+      had_password |=
+          absl::AsciiStrToLower(parameter.substr(0, parameter.find('='))).contains("pass");
+      const std::string start = url + (url.contains("?") ? "&" : "?");
       std::string longer = start + parameter;
       // Without its CA, the URL would trust the system's CAs instead.
       const bool is_ca = parameter.starts_with("sslrootcert=") || parameter.starts_with("ssl-ca=");
@@ -118,7 +115,8 @@ std::string RedactStoreUrl(std::string_view url) {
   if (url.starts_with("sqlite:")) {
     // A file has neither user nor parameters; what looks like them was meant for something else.
     const bool has_host = url.starts_with("sqlite://") && !url.starts_with("sqlite:///");
-    const bool is_file = !(has_host && Has(url, "@")) && !(Has(url, "?") && Has(url, "="));
+    const bool is_file =
+        !(has_host && url.contains("@")) && !(url.contains("?") && url.contains("="));
     return is_file ? std::string(url) : absl::StrCat("sqlite:", std::string(kHidden));
   }
   const Parts parts = Split(url);
@@ -136,10 +134,10 @@ std::string StoreUrlFix(std::string_view url, std::string_view sqlite_url) {
   }
   const std::string lower = absl::AsciiStrToLower(std::string(url));
   for (const std::string_view word : {"mysql", "maria", "tcp("}) {
-    if (Has(lower, word)) return AnyServer("mysql://");
+    if (lower.contains(word)) return AnyServer("mysql://");
   }
   for (const std::string_view word : {"postgres", "pgsql", "host=", "dbname="}) {
-    if (Has(lower, word)) return AnyServer("postgres://");
+    if (lower.contains(word)) return AnyServer("postgres://");
   }
   if (lower.empty() || lower.starts_with("sqlite") || lower.front() == '/') return Line(sqlite_url);
   return absl::StrCat(Line(sqlite_url),

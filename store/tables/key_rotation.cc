@@ -108,9 +108,10 @@ absl::StatusOr<KeyTable::Prepared> Prepare(LockedKeyTable& table, const KeyPolic
   if (params.key != nullptr) {
     const KeyRow* same = rows.Find(params.key->id());
     if (same != nullptr && same != next) {
-      return Forbidden(codes::kKeyState,
-                       absl::StrCat("the cluster has already used this key: ", NameOf(*same),
-                                    " is ", ToString(same->state).data(), ". Rotate to a new key"));
+      return Forbidden(
+          codes::kKeyState,
+          absl::StrCat("the cluster has already used this key: ", NameOf(*same), " is ",
+                       std::string(ToString(same->state)), ". Rotate to a new key"));
     }
     if (next != nullptr && same == nullptr) {
       return Forbidden(
@@ -161,7 +162,7 @@ absl::Status Activate(LockedKeyTable& table, const KeyPolicy& policy,
   if (key->state != KeyState::kPrepared || key->generation < old_generation) {
     return Forbidden(
         codes::kKeyState,
-        absl::StrCat(NameOf(*key), " is ", ToString(key->state).data(),
+        absl::StrCat(NameOf(*key), " is ", std::string(ToString(key->state)),
                      key->state == KeyState::kPrepared ? " and older than the ACTIVE key"
                                                        : "; only a PREPARED key can be activated"));
   }
@@ -237,7 +238,7 @@ absl::Status Remove(LockedKeyTable& table, const KeyTable::RemoveParams& params)
   const KeyState before = key->state;
   key->retire_at_ms = table.Now();
   SOTTO_RETURN_IF_ERROR(table.SetState(key, KeyState::kRemoved));
-  std::string detail = absl::StrCat("was ", ToString(before).data());
+  std::string detail = absl::StrCat("was ", std::string(ToString(before)));
   if (!params.lock_out.empty()) {
     absl::StrAppend(&detail, "; locked out: ", absl::StrJoin(params.lock_out, ", "));
   }

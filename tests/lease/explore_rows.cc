@@ -291,7 +291,7 @@ class RowWorld {
   }
 
   // Runs the input and a step on this process, as soon as the host is not paused.
-  void OnHost(int host, Duration delay, std::function<void(RowMachine&)> input) {
+  void OnHost(int host, Duration delay, const std::function<void(RowMachine&)>& input) {
     const uint64_t timer = input ? 0 : ++hosts_[host].timer;
     After(delay, [=, this, boot = hosts_[host].boot] {
       SimHost& self = hosts_[host];

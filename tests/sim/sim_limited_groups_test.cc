@@ -35,7 +35,9 @@ MemberGroup WorkerGroup() { return {"workers", true}; }
 GroupRules WorkerRules(std::string_view text) {
   std::string error;
   GroupRules rules;
-  rules.Set("workers", GroupRule::Parse(text, &error).value());
+  const std::optional<GroupRule> rule = GroupRule::Parse(text, &error);
+  EXPECT_TRUE(rule) << error;
+  rules.Set("workers", rule);
   return rules;
 }
 

@@ -4,9 +4,12 @@ A source that passed is skipped until it, one of its headers or the configuratio
 The working directory must be the root of the source tree.
 """
 
+import bisect
 import concurrent.futures
+import itertools
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 
@@ -30,21 +33,41 @@ def _findings(path: str, flags: list[str]) -> str:
     return done.stdout or done.stderr or f"{path}: {PROGRAM} exited with {done.returncode}\n"
 
 
-def _check_batch(paths: list[str], flags: list[str], cache: dict[str, lint_cache.Entry]) -> str:
-    """Checks the sources as one file. On a finding or a name clash, checks each half again."""
+def _in_sources(findings: str, joined: str, texts: dict[str, str]) -> str:
+    """Replaces each position in the joined file with the path and line of its source."""
+    paths = list(texts)
+    starts = [0, *itertools.accumulate(text.count("\n") for text in texts.values())]
+
+    def position(match: re.Match[str]) -> str:
+        index = bisect.bisect_left(starts, int(match[1])) - 1
+        return f"{paths[index]}:{int(match[1]) - starts[index]}:"
+
+    # The numbers beside the quoted lines are those of the joined file too.
+    findings = re.sub(r"(?m)^ *\d+(?= \| )", lambda number: " " * len(number[0]), findings)
+    return re.sub(rf"{re.escape(joined)}:(\d+):", position, findings)
+
+
+def _findings_together(paths: list[str], flags: list[str]) -> str:
     if len(paths) == 1:
-        findings = _findings(paths[0], flags)
-    else:
-        with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".cc") as joined:
-            joined.writelines(lint_batches.isolated(path, _read(path)) for path in paths)
-            joined.flush()
-            # A source may include a header from its own directory.
-            beside = sorted({f"-iquote{os.path.dirname(path)}" for path in paths})
-            findings = _findings(joined.name, [*flags, *beside])
-    if not findings:
-        for path in paths:
+        return _findings(paths[0], flags)
+    texts = {path: lint_batches.isolated(path, _read(path)) + "\n" for path in paths}
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".cc") as joined:
+        joined.writelines(texts.values())
+        joined.flush()
+        # A source may include a header from its own directory.
+        beside = sorted({f"-iquote{os.path.dirname(path)}" for path in paths})
+        return _in_sources(_findings(joined.name, [*flags, *beside]), joined.name, texts)
+
+
+def _check_batch(paths: list[str], flags: list[str], cache: dict[str, lint_cache.Entry]) -> str:
+    """Checks the sources as one file. If that fails to compile, checks each half again."""
+    findings = _findings_together(paths, flags)
+    named = [path for path in paths if f"{path}:" in findings]
+    is_complete = not findings or (named and "[clang-diagnostic-error]" not in findings)
+    if is_complete:
+        for path in set(paths).difference(named):
             cache[path].record_pass()
-    if not findings or len(paths) == 1:
+    if is_complete or len(paths) == 1:
         return findings
     print(f"clang-tidy: splitting the batch of {paths[0]} and {len(paths) - 1} more", flush=True)
     half = len(paths) // 2

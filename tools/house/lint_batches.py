@@ -10,11 +10,12 @@ SOURCES_MAX = 60
 # The headers of these directories declare names that other sources use for something else.
 # All other sources are grouped by their top-level directory.
 _SEPARATE = ("gossip/agent/", "gossip/server/api/", "gossip/server/config/", "gossip/server/http/",
-             "gossip/server/", "cmd/sotto/", "cmd/sottod/", "cmd/web/",
+             "gossip/server/", "gossip/protocol/", "cmd/sotto/", "cmd/sottod/", "cmd/web/",
              "tests/gossip/agent/cluster_contract_test.cc",  # declares sotto::testing
              "tests/gossip/agent/", "tests/gossip/server/api/", "tests/gossip/server/config/",
              "tests/gossip/server/", "tests/cmd/sotto/", "tests/cmd/sottod/",
              "tests/cmd/", "tests/crypto/", "tests/e2e/", "tests/fuzz/", "tests/gossip/protocol/",
+             "tests/compatibility/",  # has `using namespace sotto`
              "tests/gossip/", "tests/sim/agent/", "tests/sim/")
 
 # clang-format starts each namespace-level definition in the first column.

@@ -41,10 +41,11 @@ class Together(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertIn("splitting the batch", done.stdout)
 
-    def test_a_finding_in_either_half_of_a_batch_is_reported(self) -> None:
+    def test_each_finding_of_a_batch_is_reported_without_a_second_run(self) -> None:
         done = lint(a="bool A(int a) { return a == a; }\n", b="int B();\n", c="int C();\n",
                     d="int D();\n", e="bool E(int a) { return a == a; }\n")
         self.assertEqual(re.findall(r"(\w)\.cc:1:.*misc-redundant", done.stdout), ["a", "e"])
+        self.assertNotIn("splitting", done.stdout)
 
     def test_directories_and_shared_names_separate_batches(self) -> None:
         texts = {"a/1.cc": "constexpr int kMax = 1;\n", "a/2.cc": "constexpr int kMax{2};\n",

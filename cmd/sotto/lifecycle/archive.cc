@@ -1,7 +1,6 @@
 #include "cmd/sotto/lifecycle/archive.h"
 
 #include <algorithm>
-#include <charconv>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -63,8 +62,7 @@ absl::Status TakeEntry(std::string_view* rest, Archive* archive) {
   const std::string_view line = rest->substr(0, rest->find('\n'));
   const size_t space = std::min(line.find(' '), line.size());
   size_t size = 0;
-  const auto [end, error] = std::from_chars(line.data(), line.data() + space, size);
-  if (error != std::errc() || end != line.data() + space || space == line.size() ||
+  if (!ParseDecimal(line.substr(0, space), &size) || space == line.size() ||
       line.size() - space > kNameBytesMax || line.size() == rest->size()) {
     return InvalidBackup("an entry has a malformed header");
   }

@@ -22,7 +22,7 @@ namespace sotto {
 namespace {
 
 bool IsOneOf(std::string_view word, std::initializer_list<std::string_view> words) {
-  return std::find(words.begin(), words.end(), word) != words.end();
+  return std::ranges::contains(words, word);
 }
 
 std::string_view EventSeverity(const api::Event& event) {

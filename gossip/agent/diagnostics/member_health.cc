@@ -48,7 +48,7 @@ constexpr int kHealthScoreNote = 4;
 using Notes = std::vector<HealthNote>;
 
 bool HasNote(const Notes& notes, std::string_view code) {
-  return std::ranges::count(notes, code, &HealthNote::code) > 0;
+  return std::ranges::contains(notes, code, &HealthNote::code);
 }
 
 void AddStanding(const AgentStatus& s, Notes& notes) {

@@ -48,7 +48,8 @@ std::string Decode(std::string_view text) {
     const size_t value = kTokenLetters.find(c);
     if (value == std::string_view::npos) return {};
     held = held << 5 | static_cast<uint32_t>(value);
-    if ((bits += 5) < 8) continue;
+    bits += 5;
+    if (bits < 8) continue;
     bits -= 8;
     bytes += static_cast<char>(held >> bits);
   }

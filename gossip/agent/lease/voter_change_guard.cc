@@ -11,7 +11,7 @@
 namespace sotto {
 
 void VoterChangeGuard::Guard(VoterChange change, LeaseDriver::Done done,
-                             LeaseDriver::BeginChange begin) {
+                             const LeaseDriver::BeginChange& begin) {
   if (thread_.Post([this, change, done, begin] { CheckAndBegin(change, done, begin); })) return;
   begin(std::move(change), std::move(done));
 }

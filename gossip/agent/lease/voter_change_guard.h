@@ -23,7 +23,7 @@ class VoterChangeGuard {
       : database_(std::move(database)), cluster_(std::move(cluster)), log_(std::move(log)) {}
 
   // For LeaseDriver::Host::guard_change.
-  void Guard(VoterChange change, LeaseDriver::Done done, LeaseDriver::BeginChange begin);
+  void Guard(VoterChange change, LeaseDriver::Done done, const LeaseDriver::BeginChange& begin);
   void Stop() { thread_.Join(); }
 
  private:

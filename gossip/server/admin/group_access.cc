@@ -13,7 +13,7 @@ namespace sotto {
 namespace {
 
 bool IsRouteIn(const api::Route& route, std::initializer_list<const api::Route*> routes) {
-  return std::ranges::find(routes, &route) != routes.end();
+  return std::ranges::contains(routes, &route);
 }
 
 // Completes "this host may not". Empty unless every limited host is refused the route.

@@ -49,7 +49,7 @@ struct LeaseCall {
 
   // `convert` makes the response's data from a successful result.
   template <typename R, typename Convert>
-  LeaseDriver::Done Reply(const R& route, Convert convert) const {
+  LeaseDriver::Done Reply(const R& route, const Convert& convert) const {
     return [&route, convert, node = self, done = answer](const absl::Status& status,
                                                          const lease::Result& result) {
       if (!status.ok()) return done(status, {});

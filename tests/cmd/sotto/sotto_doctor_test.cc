@@ -24,10 +24,6 @@
 namespace sotto::testing {
 namespace {
 
-bool Has(const std::string& text, const std::string& part) {
-  return text.find(part) != std::string::npos;
-}
-
 // A member list in which gw-1 is this node. gw-2, gw-3 and so on have the given states.
 std::string MembersAt(const std::string& address, const std::vector<std::string>& states) {
   std::string json = R"({"schema":"sotto.members/1","data":[{"name":"gw-1","self":true})";
@@ -102,13 +98,13 @@ TEST_F(DoctorTest, TheKeyCheckIsNotOkDuringAKeySplit) {
   daemon.Answer("GET /v1/keys/status?ask=1", R"({"schema":"sotto.key_status/1","data":{}})");
   const RunResult result = RunSotto({"--target", dir_.File("split"), "--config",
                                      dir_.File("none.toml"), "doctor", "--only", "key"});
-  EXPECT_TRUE(Has(result.out, "KEY_SPLIT: split by keys")) << result.out << result.err;
+  EXPECT_TRUE(result.out.contains("KEY_SPLIT: split by keys")) << result.out << result.err;
 }
 
 TEST_F(DoctorTest, ASkippedMtuCheckMentionsNoLogLine) {
   const RunResult result = CheckMtuOf({"dead"});
-  EXPECT_TRUE(Has(result.out, "skip")) << result.out;
-  EXPECT_FALSE(Has(result.out, "stream_refused")) << result.out;
+  EXPECT_TRUE(result.out.contains("skip")) << result.out;
+  EXPECT_FALSE(result.out.contains("stream_refused")) << result.out;
 }
 
 TEST_F(DoctorTest, ReportsProblemsWithAdvice) {
@@ -116,16 +112,16 @@ TEST_F(DoctorTest, ReportsProblemsWithAdvice) {
   EXPECT_EQ(all.exit, 1) << all.err;
   for (const char* const check :
        {"config", "sottod", "ports", "mtu", "key", "certificates", "database", "clock"}) {
-    EXPECT_TRUE(Has(all.out, std::string("  ") + check)) << check << "\n" << all.out;
+    EXPECT_TRUE(all.out.contains(std::string("  ") + check)) << check << "\n" << all.out;
   }
-  EXPECT_TRUE(Has(all.out, "gw-3 -> gw-1")) << all.out;
-  EXPECT_TRUE(Has(all.out, "\n  do  ")) << all.out;
+  EXPECT_TRUE(all.out.contains("gw-3 -> gw-1")) << all.out;
+  EXPECT_TRUE(all.out.contains("\n  do  ")) << all.out;
   const RunResult one = Run({"doctor", "--only", "ports"});
   EXPECT_EQ(one.exit, 1);
-  EXPECT_FALSE(Has(one.out, "database")) << one.out;
+  EXPECT_FALSE(one.out.contains("database")) << one.out;
   const RunResult none = Run({"doctor", "--only", "port"});
   EXPECT_EQ(none.exit, 2);
-  EXPECT_TRUE(Has(none.err, "ports, mtu")) << none.err;
+  EXPECT_TRUE(none.err.contains("ports, mtu")) << none.err;
 }
 
 TEST(Doctor, ShowsEveryWarningOfTheNode) {
@@ -139,7 +135,7 @@ TEST(Doctor, ShowsEveryWarningOfTheNode) {
       {"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor", "--only", "sottod"});
   EXPECT_EQ(result.exit, 1);
   EXPECT_TRUE(
-      Has(result.out, "ISOLATED: a\n  do  sotto explain ISOLATED\n  and STATE_UNWRITABLE: b"))
+      result.out.contains("ISOLATED: a\n  do  sotto explain ISOLATED\n  and STATE_UNWRITABLE: b"))
       << result.out;
 }
 
@@ -154,7 +150,7 @@ TEST(UnsupportedDaemon, GetsNoHealthVerdict) {
     words.insert(words.begin(), {"--target", dir.File("s"), "--config", dir.File("none.toml")});
     const RunResult result = RunSotto(words);
     EXPECT_EQ(result.exit, 1) << words[4];
-    EXPECT_TRUE(Has(result.out + result.err, "an older release")) << result.out << result.err;
+    EXPECT_TRUE((result.out + result.err).contains("an older release")) << result.out << result.err;
   }
 }
 
@@ -167,8 +163,8 @@ TEST(Doctor, SkipsChecksThatTheUserMayNotRun) {
   const RunResult result = RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"),
                                      "doctor", "--only", "ports,key"});
   EXPECT_EQ(result.exit, 0) << result.out;
-  EXPECT_TRUE(Has(result.out, "needs access to the admin socket")) << result.out;
-  EXPECT_TRUE(Has(result.out, "2 checks: 0 failures")) << result.out;
+  EXPECT_TRUE(result.out.contains("needs access to the admin socket")) << result.out;
+  EXPECT_TRUE(result.out.contains("2 checks: 0 failures")) << result.out;
 }
 
 TEST_F(DoctorTest, FindsAnMtuBlackHole) {
@@ -177,8 +173,8 @@ TEST_F(DoctorTest, FindsAnMtuBlackHole) {
   if (IsSkipped()) return;
   const RunResult result = Run({"doctor", "--only", "mtu"});
   EXPECT_EQ(result.exit, 1);
-  EXPECT_TRUE(Has(result.out, "small TCP packets reach gw-2")) << result.out;
-  EXPECT_TRUE(Has(result.out, "could not test gw-3")) << result.out;
+  EXPECT_TRUE(result.out.contains("small TCP packets reach gw-2")) << result.out;
+  EXPECT_TRUE(result.out.contains("could not test gw-3")) << result.out;
 }
 
 TEST_F(DoctorTest, NamesEachMemberBehindAnMtuBlackHoleUnlessItHasLeft) {
@@ -186,18 +182,18 @@ TEST_F(DoctorTest, NamesEachMemberBehindAnMtuBlackHoleUnlessItHasLeft) {
   if (IsSkipped()) return;
   const RunResult result = CheckMtuOf({"alive", "dead", "left"});
   EXPECT_EQ(result.exit, 1);
-  EXPECT_TRUE(Has(result.out, "gw-2") && Has(result.out, "gw-3")) << result.out;
-  EXPECT_FALSE(Has(result.out, "could not")) << result.out;
-  EXPECT_FALSE(Has(result.out, "gw-4")) << result.out;
+  EXPECT_TRUE(result.out.contains("gw-2") && result.out.contains("gw-3")) << result.out;
+  EXPECT_FALSE(result.out.contains("could not")) << result.out;
+  EXPECT_FALSE(result.out.contains("gw-4")) << result.out;
 }
 
 TEST_F(DoctorTest, NamesTheMembersWhoseMtuItCouldNotTest) {
   const RunResult result = Run({"doctor", "--only", "mtu"});
-  EXPECT_TRUE(Has(result.out, "could not test gw-3")) << result.out;
-  EXPECT_FALSE(Has(result.out, "gw-4")) << "gw-4 is dead: " << result.out;
+  EXPECT_TRUE(result.out.contains("could not test gw-3")) << result.out;
+  EXPECT_FALSE(result.out.contains("gw-4")) << "gw-4 is dead: " << result.out;
   peer_.close();
   const RunResult none = Run({"doctor", "--only", "mtu"});
-  EXPECT_TRUE(Has(none.out, "could not test gw-2")) << none.out;
+  EXPECT_TRUE(none.out.contains("could not test gw-2")) << none.out;
 }
 
 TEST_F(DoctorTest, LossOnOneConnectionIsNoMtuBlackHole) {
@@ -212,7 +208,7 @@ TEST_F(DoctorTest, LossOnOneConnectionIsNoMtuBlackHole) {
   });
   const RunResult result = Run({"doctor", "--only", "mtu"});
   EXPECT_EQ(result.exit, 0);
-  EXPECT_TRUE(Has(result.out, "full-size TCP packets reached 1 member")) << result.out;
+  EXPECT_TRUE(result.out.contains("full-size TCP packets reached 1 member")) << result.out;
 }
 
 TEST_F(DoctorTest, WarnsOfAnMtuBlackHoleThatItCannotConfirm) {
@@ -224,8 +220,8 @@ TEST_F(DoctorTest, WarnsOfAnMtuBlackHoleThatItCannotConfirm) {
   filler.connect(peer_.local_endpoint());
   // A host that cannot join lists only dead members.
   const RunResult result = CheckMtuOf({"dead"});
-  EXPECT_TRUE(Has(result.out, "full-size packets to gw-2 were lost")) << result.out;
-  EXPECT_TRUE(Has(result.out, "0 failures, 1 warning")) << result.out;
+  EXPECT_TRUE(result.out.contains("full-size packets to gw-2 were lost")) << result.out;
+  EXPECT_TRUE(result.out.contains("0 failures, 1 warning")) << result.out;
 }
 
 TEST(Doctor, FindsBlockedTcpInEitherDirection) {
@@ -248,24 +244,24 @@ TEST(Doctor, FindsBlockedTcpInEitherDirection) {
                      "--only", "ports"});
   };
   const RunResult untested = ports("", "0.002");
-  EXPECT_TRUE(Has(untested.out, "inbound TCP to this node was not tested")) << untested.out;
+  EXPECT_TRUE(untested.out.contains("inbound TCP to this node was not tested")) << untested.out;
   const RunResult open = ports("0.002", "0.002");
   EXPECT_EQ(open.exit, 0) << open.out;
-  EXPECT_FALSE(Has(open.out, "not tested")) << open.out;
+  EXPECT_FALSE(open.out.contains("not tested")) << open.out;
   const RunResult inbound = ports("null", "0.002");
   EXPECT_EQ(inbound.exit, 1);
-  EXPECT_TRUE(Has(inbound.out, "gw-2 -> gw-1: UDP reaches 10.0.3.11:7950")) << inbound.out;
+  EXPECT_TRUE(inbound.out.contains("gw-2 -> gw-1: UDP reaches 10.0.3.11:7950")) << inbound.out;
   const RunResult outbound = ports("0.002", "null");
   EXPECT_EQ(outbound.exit, 1);
-  EXPECT_TRUE(Has(outbound.out, "gw-1 -> gw-2: UDP reaches 10.0.3.12:7950")) << outbound.out;
+  EXPECT_TRUE(outbound.out.contains("gw-1 -> gw-2: UDP reaches 10.0.3.12:7950")) << outbound.out;
   const RunResult both = ports("null", "null");
   for (const char* const part : {"gw-2 -> gw-1", "gw-1 -> gw-2", "10.0.3.11", "10.0.3.12"}) {
-    EXPECT_TRUE(Has(both.out, part)) << both.out;
+    EXPECT_TRUE(both.out.contains(part)) << both.out;
   }
   const RunResult expired = ports("null", "null", "-5");
   EXPECT_EQ(expired.exit, 1);
-  EXPECT_TRUE(Has(expired.out, "the certificate of gw-2 has expired")) << expired.out;
-  EXPECT_FALSE(Has(expired.out, "firewall")) << expired.out;
+  EXPECT_TRUE(expired.out.contains("the certificate of gw-2 has expired")) << expired.out;
+  EXPECT_FALSE(expired.out.contains("firewall")) << expired.out;
 }
 
 TEST(Doctor, NamesSeveralBlockedTcpPaths) {
@@ -285,9 +281,9 @@ TEST(Doctor, NamesSeveralBlockedTcpPaths) {
   };
   const RunResult two = ports(2);
   EXPECT_EQ(two.exit, 1);
-  EXPECT_TRUE(Has(two.out, "gw-1 -> gw-2") && Has(two.out, "gw-1 -> gw-3")) << two.out;
-  EXPECT_FALSE(Has(ports(4).out, "not tested"));
-  EXPECT_TRUE(Has(ports(5).out, "The remaining members were not tested"));
+  EXPECT_TRUE(two.out.contains("gw-1 -> gw-2") && two.out.contains("gw-1 -> gw-3")) << two.out;
+  EXPECT_FALSE(ports(4).out.contains("not tested"));
+  EXPECT_TRUE(ports(5).out.contains("The remaining members were not tested"));
 }
 
 TEST(Doctor, AMemberWithoutAReportIsNotCalledReachable) {
@@ -298,8 +294,8 @@ TEST(Doctor, AMemberWithoutAReportIsNotCalledReachable) {
                 R"("silent":["gw-2"],"findings":[]}})");
   const RunResult ports = RunSotto(
       {"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor", "--only", "ports"});
-  EXPECT_TRUE(Has(ports.out, "gw-2 did not send a reachability report")) << ports.out;
-  EXPECT_TRUE(Has(ports.out, "1 warning")) << ports.out;
+  EXPECT_TRUE(ports.out.contains("gw-2 did not send a reachability report")) << ports.out;
+  EXPECT_TRUE(ports.out.contains("1 warning")) << ports.out;
 }
 
 TEST(Doctor, AHungDaemonIsOneFailureAndTheBundleNamesWhatIsMissing) {
@@ -313,10 +309,11 @@ TEST(Doctor, AHungDaemonIsOneFailureAndTheBundleNamesWhatIsMissing) {
     return RunSotto(words);
   };
   const RunResult doctor = run({"doctor", "--only", "sottod,ports,key"});
-  EXPECT_TRUE(Has(doctor.out, "DAEMON_TIMEOUT")) << doctor.out;
-  EXPECT_TRUE(Has(doctor.out, "1 failure,")) << doctor.out;
+  EXPECT_TRUE(doctor.out.contains("DAEMON_TIMEOUT")) << doctor.out;
+  EXPECT_TRUE(doctor.out.contains("1 failure,")) << doctor.out;
   const RunResult bundle = run({"debug", "bundle", "--out", dir.File("b.tar.gz")});
-  EXPECT_TRUE(Has(bundle.out, "an error instead of data: status.json")) << bundle.out << bundle.err;
+  EXPECT_TRUE(bundle.out.contains("an error instead of data: status.json"))
+      << bundle.out << bundle.err;
 }
 
 TEST_F(DoctorTest, EventsMarksAReplayedEvent) {
@@ -324,7 +321,7 @@ TEST_F(DoctorTest, EventsMarksAReplayedEvent) {
                  R"({"schema":"sotto.events/1","data":[{"seq":1,"event":"user_event",)"
                  R"("name":"deploy","payload":"v7","replayed":true}],"next":2})");
   const RunResult result = Run({"events", "--last", "50"});
-  EXPECT_TRUE(Has(result.out, "(replayed) deploy")) << result.out << result.err;
+  EXPECT_TRUE(result.out.contains("(replayed) deploy")) << result.out << result.err;
 }
 
 TEST_F(DoctorTest, ABundleContainsNoSecrets) {
@@ -339,11 +336,11 @@ TEST_F(DoctorTest, ABundleContainsNoSecrets) {
     return Shell("tar xzOf " + file + " --wildcards 'sotto-bundle-gw-1-*/" + name + "'");
   };
   const std::string events = content("events.json");
-  EXPECT_TRUE(Has(events, "join [redacted]")) << events;
-  EXPECT_TRUE(Has(events, "\"payload_bytes\": 7")) << events;
-  EXPECT_FALSE(Has(events, "hunter2") || Has(events, "aHVudGVyMg")) << events;
-  EXPECT_TRUE(Has(content("SUMMARY.txt"), "seen from gw-1"));
-  EXPECT_TRUE(Has(content("MANIFEST.json"), "status.json"));
+  EXPECT_TRUE(events.contains("join [redacted]")) << events;
+  EXPECT_TRUE(events.contains("\"payload_bytes\": 7")) << events;
+  EXPECT_FALSE(events.contains("hunter2") || events.contains("aHVudGVyMg")) << events;
+  EXPECT_TRUE(content("SUMMARY.txt").contains("seen from gw-1"));
+  EXPECT_TRUE(content("MANIFEST.json").contains("status.json"));
   EXPECT_EQ(Shell("tar tzf " + file + " | grep -v '^sotto-bundle-gw-1-[0-9-]*/'"), "");
   EXPECT_EQ(Shell("stat -c %a " + file), "600\n");
 }
@@ -422,7 +419,7 @@ TEST_F(DoctorTest, PasswordsAndTokensAreShownAsHashes) {
   const RunResult drawn = Run({"mkpasswd", "--generate", "alice"});
   EXPECT_EQ(drawn.exit, 0);
   EXPECT_EQ(drawn.out.find("\"alice\" = \"$2b$12$"), 0u) << drawn.out;
-  EXPECT_TRUE(Has(drawn.err, "password  ")) << drawn.err;
+  EXPECT_TRUE(drawn.err.contains("password  ")) << drawn.err;
   const RunResult token = Run({"mkpasswd", "--token", "grafana"});
   EXPECT_EQ(token.out.find("\"grafana\" = \"sha256:"), 0u) << token.out;
   EXPECT_EQ(Run({"mkpasswd", "bob"}).exit, 1) << "an empty input is no password";
@@ -446,7 +443,7 @@ TEST(Doctor, IgnoresTheCertificateOfAMemberThatHasLeft) {
     const RunResult result = RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"),
                                        "doctor", "--only", "certificates"});
     EXPECT_EQ(result.exit, state == "left" ? 0 : 1) << result.out;
-    EXPECT_EQ(Has(result.out, "p2"), state == "dead") << result.out;
+    EXPECT_EQ(result.out.contains("p2"), state == "dead") << result.out;
   }
 }
 
@@ -459,8 +456,8 @@ TEST(Doctor, ShowsTheCertificateThatTheDaemonWarnsAbout) {
                 R"({"member":"overdue","valid_s":4000000,"expiry":"soon"}]})");
   const RunResult result = RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"),
                                      "doctor", "--only", "certificates"});
-  EXPECT_TRUE(Has(result.out, "the certificate of overdue expires in")) << result.out;
-  EXPECT_TRUE(Has(result.out, "1 warning")) << result.out;
+  EXPECT_TRUE(result.out.contains("the certificate of overdue expires in")) << result.out;
+  EXPECT_TRUE(result.out.contains("1 warning")) << result.out;
 }
 
 }  // namespace

@@ -13,10 +13,6 @@
 namespace sotto::testing {
 namespace {
 
-bool Has(const std::string& text, const std::string& part) {
-  return text.find(part) != std::string::npos;
-}
-
 TEST(Streams, FollowPrintsOneEventPerLineUntilTheDaemonExits) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));
@@ -29,9 +25,9 @@ TEST(Streams, FollowPrintsOneEventPerLineUntilTheDaemonExits) {
                        "nt: event\ndata: " + event + "\n\n", "event: resync\ndata: {}\n\n"});
   const RunResult table = RunSotto({"--target", dir.File("s"), "events", "-f"});
   EXPECT_EQ(table.exit, 4);  // a script must not mistake a daemon exit for the end of events
-  EXPECT_TRUE(Has(table.out, "14:03:00.000  gw-3 died by gw-2: \\x1b[2J\n")) << table.out;
-  EXPECT_TRUE(Has(table.err, "some events were dropped")) << table.err;
-  EXPECT_TRUE(Has(table.err, "error DAEMON_GONE")) << table.err;
+  EXPECT_TRUE(table.out.contains("14:03:00.000  gw-3 died by gw-2: \\x1b[2J\n")) << table.out;
+  EXPECT_TRUE(table.err.contains("some events were dropped")) << table.err;
+  EXPECT_TRUE(table.err.contains("error DAEMON_GONE")) << table.err;
   const RunResult lines = RunSotto({"--target", dir.File("s"), "events", "-f", "-o", "jsonl"});
   EXPECT_EQ(std::count(lines.out.begin(), lines.out.end(), '\n'), 5) << lines.out;
   const std::string last = lines.out.substr(lines.out.rfind('\n', lines.out.size() - 2) + 1);
@@ -85,8 +81,8 @@ TEST(Streams, ResumeWhenTheDaemonReturns) {
       if (event.contains("seq")) told.push_back(event.at("seq").as_int64());
     }
     EXPECT_EQ(told, (std::vector<int64_t>{884, 885, 2})) << result.out;
-    EXPECT_TRUE(Has(result.err, "resuming after the last event")) << result.err;
-    EXPECT_TRUE(Has(result.err, "events from while it was down are missing")) << result.err;
+    EXPECT_TRUE(result.err.contains("resuming after the last event")) << result.err;
+    EXPECT_TRUE(result.err.contains("events from while it was down are missing")) << result.err;
   }
 }
 
@@ -97,10 +93,10 @@ TEST(Streams, EndAfterTheReconnectTimeoutOrAtOnceIfRequested) {
   daemon.Answer("GET /v1/status", R"({"status":503,"code":"API_BUSY"})", 503);
   const RunResult away = RunSotto({"--target", dir.File("s"), "--timeout", "300ms", "watch"});
   EXPECT_EQ(away.exit, 4) << away.err;
-  EXPECT_TRUE(Has(away.err, "waiting to reconnect")) << away.err;
+  EXPECT_TRUE(away.err.contains("waiting to reconnect")) << away.err;
   const RunResult at_once = RunSotto({"--target", dir.File("s"), "watch", "--end-with-daemon"});
   EXPECT_EQ(at_once.exit, 4) << at_once.err;
-  EXPECT_FALSE(Has(at_once.err, "waiting")) << at_once.err;
+  EXPECT_FALSE(at_once.err.contains("waiting")) << at_once.err;
 }
 
 TEST(Streams, EndWhenTheReaderClosesTheOutput) {
@@ -131,9 +127,9 @@ TEST(Streams, WatchedMembersAreRedrawnOnAChange) {
   daemon.AnswerStream("GET /v1/stream", {"event: snapshot\ndata: {}\n\n", change});
   const RunResult plain = RunSotto({"--target", dir.File("s"), "members", "-w"});
   EXPECT_EQ(plain.exit, 4);
-  EXPECT_TRUE(Has(plain.out, "gw-2  ")) << plain.out;
-  EXPECT_TRUE(Has(plain.out, "14:03:00.000  gw-3 died\n")) << plain.out;
-  EXPECT_FALSE(Has(plain.out, "\x1b"));
+  EXPECT_TRUE(plain.out.contains("gw-2  ")) << plain.out;
+  EXPECT_TRUE(plain.out.contains("14:03:00.000  gw-3 died\n")) << plain.out;
+  EXPECT_FALSE(plain.out.contains("\x1b"));
   RunOptions terminal;
   terminal.out_is_terminal = true;
   const RunResult live = RunSotto({"--target", dir.File("s"), "members", "-w"}, terminal);
@@ -164,9 +160,9 @@ TEST(Streams, DaemonEventsArePrintedAsSentences) {
                  admitted + "," + evicted + "," + ToldByDaemon(3, "sotto:evicted", "x"));
   daemon.Answer("GET /v1/events?limit=50", events);
   const RunResult table = RunSotto({"--target", dir.File("s"), "events", "-o", "wide"});
-  EXPECT_TRUE(Has(table.out, "  reports that it admitted gw-4 with certificate 0a1b\n"))
+  EXPECT_TRUE(table.out.contains("  reports that it admitted gw-4 with certificate 0a1b\n"))
       << table.out;
-  EXPECT_TRUE(Has(table.out, "  reports that it evicted gw-4\n")) << table.out;
+  EXPECT_TRUE(table.out.contains("  reports that it evicted gw-4\n")) << table.out;
   const RunResult lines = RunSotto({"--target", dir.File("s"), "events", "-f"});
   EXPECT_EQ(lines.out,
             "14:03:00.000  gw-1 reports that it admitted gw-4 with certificate 0a1b\n"

@@ -11,14 +11,14 @@
 namespace sotto {
 namespace {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 constexpr char kFlag[] = "--@sotto//tools/deps:crypt=";
 
 std::string AnyPasswordHash() { return "$2b$04$" + std::string(53, 'a'); }
 
 absl::Status LoadAccount(const std::string& section, const std::string& hash) {
-  const std::string path = testing::TempDir() + "/web.toml";
+  const std::string path = ::testing::TempDir() + "/web.toml";
   std::ofstream(path) << "[" << section << "]\nalice = \"" << hash << "\"\n";
   return LoadWebSettings(path, {}).status();
 }

@@ -8,7 +8,7 @@
 namespace sotto {
 namespace {
 
-class ReachedAddressesTest : public testing::Test {
+class ReachedAddressesTest : public ::testing::Test {
  protected:
   ReachedAddressesTest() {
     for (const char* member : {"a", "b"}) NoteState(member, "_sotto/service/web");

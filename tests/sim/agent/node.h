@@ -193,7 +193,7 @@ class SimNode final : public AgentEnv,
   void AnswerRecordQuery(const ReceivedQuery& query);
 
   absl::Status TakeQueryToken();
-  void AnswerKeysQuery(ReceivedQuery query);
+  void AnswerKeysQuery(const ReceivedQuery& query);
   std::string AnswerAgentQuery(const ReceivedQuery& query);
   void OnAnswer(const std::string& from, uint64_t number, const std::string& payload);
   void EndQuery(uint64_t number);

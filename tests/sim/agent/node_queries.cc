@@ -89,12 +89,12 @@ void SimNode::OnQuery(const Host& from, uint64_t number, std::string_view name,
   ++received_count_;
   std::memcpy(query.id.bytes.data(), &received_count_, sizeof(received_count_));
   received_[query.id] = {from.node, number, name == kKeysQueryName};
-  if (name == kKeysQueryName) return AnswerKeysQuery(std::move(query));
+  if (name == kKeysQueryName) return AnswerKeysQuery(query);
   if (name == kEvictedQueryName) return AnswerRecordQuery(query);
   Spawn(0, [this, query] { Answer(query.id, AnswerAgentQuery(query)); });
 }
 
-void SimNode::AnswerKeysQuery(ReceivedQuery query) {
+void SimNode::AnswerKeysQuery(const ReceivedQuery& query) {
   const std::vector<std::string> words = absl::StrSplit(query.payload, ' ');
   uint64_t generation = 0;
   if (!absl::SimpleAtoi(words.front(), &generation)) generation = 0;

@@ -164,7 +164,7 @@ class Report {
     if (state != kOk) Add(state, problem(state == kCritical ? *limits.critical : *limits.warning));
   }
 
-  int Print(Context& context, std::string summary) {
+  int Print(Context& context, const std::string& summary) {
     std::stable_sort(problems_.begin(), problems_.end(),
                      [](const auto& a, const auto& b) { return a.state > b.state; });
     std::string text;

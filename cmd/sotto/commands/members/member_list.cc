@@ -83,7 +83,7 @@ absl::Status KeepMatching(const std::string& filter, MemberList* list) {
   const size_t equals = filter.find('=');
   const std::string key = filter.substr(0, equals);
   if (equals == std::string::npos ||
-      (key != "state" && key != "name" && key.rfind("tag.", 0) != 0)) {
+      (key != "state" && key != "name" && !key.starts_with("tag."))) {
     return UsageStatus("--filter expects state=…, name=… or tag.KEY=…, got \"" + filter + "\"",
                        "sotto members --filter state=suspect,dead");
   }

@@ -223,7 +223,7 @@ void AwaitConfiguration(Context& context, double timeout_s) {
   }
 }
 
-absl::StatusOr<int> RunWait(Context& context, WaitFlags flags) {
+absl::StatusOr<int> RunWait(Context& context, const WaitFlags& flags) {
   if (flags.service.empty() && (flags.instances != 1 || !flags.tag.empty())) {
     return context.FailUsage("--instances and --tag need --service NAME",
                              "sotto wait --service web --instances 3");

@@ -28,7 +28,7 @@ std::string HumanDuration(double seconds) {
   if (s < 9.95) return absl::StrFormat("%.1fs", s);
   if (s < 59.5) return absl::StrFormat("%.0fs", s);
   if (s > 1e15) return "forever";
-  const auto whole = static_cast<uint64_t>(s + 0.5);
+  const auto whole = static_cast<uint64_t>(std::round(s));
   if (whole < 600) return TwoUnits(whole / 60, "m", whole % 60, "s");
   if (whole < 3600) return std::to_string(whole / 60) + "m";
   if (whole < 86'400) return TwoUnits(whole / 3600, "h", whole % 3600 / 60, "m");

@@ -10,7 +10,7 @@ namespace {
 
 constexpr KeyId kOld{0x9f3c21aa}, kNew{0x41d077be}, kUnknownHere{0x0a76d5af};
 
-KeyRows RowsOf(std::vector<std::pair<uint64_t, KeyId>> keys) {
+KeyRows RowsOf(const std::vector<std::pair<uint64_t, KeyId>>& keys) {
   KeyRows rows;
   for (const auto& [generation, id] : keys) {
     KeyRow row;
