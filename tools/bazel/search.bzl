@@ -96,7 +96,7 @@ def find_commands(context):
     return result.stdout.strip() if result.return_code == 0 else None
 
 def _own_command(context, name):
-    """The command of tools/compiler, if sotto selects the toolchain. It yields to the variable CC."""
+    """The command of tools/compiler, if sotto selects the toolchain and CC is not set."""
 
     # Current versions ignore --crosstool_top. Debian's Bazel 4 reports no version, and Bzlmod gives
     # each repository a prefix.
