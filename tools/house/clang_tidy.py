@@ -16,6 +16,7 @@ import tempfile
 from house import lint_batches, lint_cache
 
 PROGRAM = "clang-tidy-22"
+_ERROR = "[clang-diagnostic-error]"  # marks a run that has not checked all of its file
 _CONFIGURATION = (".clang-tidy", "compile_flags.txt", "tools/house/clang_tidy.py",
                   "tools/house/lint_batches.py")
 
@@ -30,7 +31,9 @@ def _findings(path: str, flags: list[str]) -> str:
                           env={**os.environ, "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"})  # faster
     if done.returncode == 0:
         return ""
-    return done.stdout or done.stderr or f"{path}: {PROGRAM} exited with {done.returncode}\n"
+    if done.returncode == 1 and done.stdout:
+        return done.stdout
+    return f"{done.stdout}{done.stderr}{path}: {PROGRAM} exited with {done.returncode} {_ERROR}\n"
 
 
 def _in_sources(findings: str, joined: str, texts: dict[str, str]) -> str:
@@ -63,7 +66,7 @@ def _check_batch(paths: list[str], flags: list[str], cache: dict[str, lint_cache
     """Checks the sources as one file. If that fails to compile, checks each half again."""
     findings = _findings_together(paths, flags)
     named = [path for path in paths if f"{path}:" in findings]
-    is_complete = not findings or (named and "[clang-diagnostic-error]" not in findings)
+    is_complete = not findings or (named and _ERROR not in findings)
     if is_complete:
         for path in set(paths).difference(named):
             cache[path].record_pass()
