@@ -117,7 +117,8 @@ def follow_tutorial(clone: str, home: str) -> None:
           f" {os.environ.get('SOTTO_BAZEL_STARTUP', '')}\n"
           f"try-import {ROOT}/.user.bazelrc\n{NO_DOWNLOADS}")
     try:
-        tutorial.follow(clone, home, os.environ["PATH"], build_limit_s=3600)
+        # Debian's gcc comes first, so the tutorial itself must select GCC 16.
+        tutorial.follow(clone, home, f"/usr/bin:{os.environ['PATH']}", build_limit_s=3600)
     finally:
         if os.path.isdir(f"{home}.base"):
             run("bazel", "shutdown", cwd=f"{home}/workspace", env={"HOME": home})

@@ -1,6 +1,6 @@
 """Follows the tutorial from the build files to the clean stop, with the programs of this build.
 
-A script replaces Bazel. `from_git.py tutorial` follows the same blocks with the real Bazel.
+Scripts replace Bazel and tools/compiler. `from_git.py tutorial` uses the real ones.
 """
 
 import pathlib
@@ -35,9 +35,14 @@ class TutorialTest(unittest.TestCase):
         (home / "bazel").chmod(0o755)
         subprocess.run("git init -q clone && git -C clone -c user.name=test -c user.email=test@test"
                        " commit -q --allow-empty -m empty", shell=True, cwd=home, check=True)
+        (home / "clone/tools").mkdir()
+        (home / "clone/tools/compiler").write_text("#!/bin/sh\necho /compilers\n")
+        (home / "clone/tools/compiler").chmod(0o755)
 
         tutorial.follow(f"{home}/clone", str(home), f"{home}:/usr/bin:/bin")
 
         self.assertRegex((home / "workspace/WORKSPACE").read_text(),
                          rf'remote = "file://{home}/clone", commit = "[0-9a-f]{{40}}"')
-        self.assertIn(from_the_page("", "--host_cxxopt"), (home / "workspace/.bazelrc").read_text())
+        settings = (home / "workspace/.bazelrc").read_text()
+        self.assertIn(from_the_page("", "--host_cxxopt"), settings)
+        self.assertIn("--linkopt=@/compilers/static.flags", settings)

@@ -66,8 +66,6 @@ _LIBRARIES = {
     "gmock": _dependency("GoogleMock", "libgmock-dev", "gmock", ["gmock/gmock.h"], None, True),
 }
 
-_NO_COMPILER = "GCC 16, or clang 22 with GCC 16's library, instead of %s"
-
 def pkg_config(context, *arguments):
     """The words that pkg-config prints. There are none if it fails or is not installed."""
     program = context.which("pkg-config")
@@ -213,7 +211,7 @@ def find_missing(context):
     python, has_xmlrunner = find_python(context)
 
     missing = [dependency for found, dependency in [
-        (is_current(context, compiler), _dependency(_NO_COMPILER % compiler, "tools/setup")),
+        (is_current(context, compiler), _dependency("GCC 16, not " + compiler, "tools/setup")),
         (context.which("pkg-config"), _dependency("pkg-config", "pkgconf")),
         (find_protoc(context), _dependency("protoc", "protobuf-compiler")),
         (python, _dependency("Python 3", "python3", only_tests = True)),

@@ -29,8 +29,7 @@ _MISSING = """sotto cannot be built, because these dependencies were not found:
   %s
 Install them with their development files, or add the directory of their .pc files to
 PKG_CONFIG_PATH. Then run `bazel shutdown`. On Debian, run `tools/setup check` instead.
-For the compiler, run `export PATH=$(tools/compiler --install)`, or set CC.
-See sotto's docs/building.md."""
+See sotto's docs/building.md, which also says how to select a compiler."""
 
 _NO_ABSEIL = """sotto needs Abseil, but pkg-config is missing or does not find it.
 Select your own Abseil with --@sotto//tools/deps:absl=LABEL. Or install both (Debian: libabsl-dev

@@ -11,8 +11,8 @@ REAL = "bash cat chmod cp dirname ln mkdir mktemp mv realpath rm sed sha256sum".
 CONDA_GCC = "mock-conda-linux-gnu-gcc"
 
 GCC = """\
-case $1 in
-  -dumpversion) echo {version} ;;
+case $* in
+  *-dumpversion) echo {version} ;;
   -print-sysroot) echo {sysroot} ;;
   -print-*) echo "$0" ;;
   *) echo "${{0##*/}}" "$@" ;;
@@ -27,13 +27,13 @@ USES_CXX23 = """\
 #include <iostream>
 #include <ranges>
 #include <vector>
-int main() { std::cout << std::ranges::to<std::vector>(std::views::iota(0, 3)).size(); }
+int main() { std::cout << std::ranges::to<std::vector>(std::views::iota(0, 4))[3]; }
 """
 
 
 class Search(unittest.TestCase):
     def setUp(self):
-        self.home = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory(" josé"))).resolve()
         self.bin = self.home / "bin"
         self.mock("bin/id", "echo 1000")
         for name in REAL:
@@ -53,7 +53,8 @@ class Search(unittest.TestCase):
 
     def call(self, *command, path=None):
         # HOSTTYPE hides a compiler that tools/setup has installed for the whole machine.
-        env = {"PATH": str(path or self.bin), "HOME": str(self.home), "HOSTTYPE": "mock"}
+        env = {"PATH": str(path or self.bin), "HOME": str(self.home), "HOSTTYPE": "mock",
+               "SUDO_UID": "1000"}
         return subprocess.run(command, env=env, text=True, capture_output=True, check=False)
 
     def build_path(self, path=None):
@@ -77,14 +78,20 @@ class Search(unittest.TestCase):
 
     def test_gcc_16_beside_an_older_default(self):
         self.mock_gcc("bin/gcc-16", "16")
-        self.assertEqual(self.call("c++", "a b", path=self.build_path()).stdout, "g++-16 a b\n")
+        self.assertRegex(self.call("c++", "a b", path=self.build_path()).stdout, "^g..-16 .* a b$")
+
+    def test_a_later_gcc_on_path(self):
+        self.mock_gcc("later/gcc", "16")
+        path = self.build_path(f"{self.bin}:{self.home}/later")
+        self.assertEqual(self.call("gcc", "-dumpversion", path=path).stdout, "16\n")
 
     def test_micromamba_installs_once_and_only_on_request(self):
         self.mock("bin/micromamba", MICROMAMBA)
         self.assertEqual(self.call(TOOLS / "compiler").returncode, 1)
         path = self.build_path()
         self.assertEqual(self.call("gcc", "a.c", path=path).stdout,
-                         f"{CONDA_GCC} --sysroot=/ a.c\n")
+                         f"{CONDA_GCC} -fmacro-prefix-map={self.home}/.cache/sotto/gcc-16/bin=gcc "
+                         "--sysroot=/ a.c\n")
         self.assertEqual(self.build_path(), path)
         installed, = (self.home / "installed").read_text().splitlines()
         self.assertIn("--override-channels --channel conda-forge", installed)
@@ -120,6 +127,10 @@ class RealCompilers(unittest.TestCase):
 
     def test_clang_builds_a_cxx23_program(self):
         self.build_and_run("clang++")
+
+    def test_gcc_puts_no_path_of_its_own_into_a_program(self):
+        self.build_and_run("g++", "-D_GLIBCXX_ASSERTIONS", "-fno-canonical-system-headers")
+        self.assertRegex(self.program.read_bytes(), rb"\0(gcc|/usr)/[^\0]*stl_vector.h")
 
     def test_a_static_program_needs_no_file_of_the_compiler(self):
         self.build_and_run("g++", f"@{self.directory}/static.flags")

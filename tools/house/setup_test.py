@@ -35,7 +35,7 @@ case "$1" in
   -n) exit 1 ;;
   -v) read -r password </dev/tty; [ "$password" = right ]; exit ;;
 esac
-SUDO_UID=1000 FAKE_ROOT=1 exec "$@"
+FAKE_ROOT=1 exec "$@"
 """,
 }
 
