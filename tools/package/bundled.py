@@ -29,6 +29,7 @@ class Component(NamedTuple):
     package: str  # of Debian
     archives: tuple[str, ...] = ()  # patterns of lib*.a; none for a header-only library
     licence: str = ""  # quote only this licence from a very long copyright file
+    licence_text: str = ""  # a file in _LICENCE_TEXTS that the copyright file fails to name
 
 
 LIBRARIES = (
@@ -37,7 +38,7 @@ LIBRARIES = (
     Component("Boost.JSON", "libboost-json1.81-dev", ("boost_json",), licence="BSL-1.0"),
     Component("CLI11", "libcli11-dev"),
     Component("ldns", "libldns-dev", ("ldns",)),
-    Component("libxcrypt", "libcrypt-dev", ("crypt",)),
+    Component("libxcrypt", "libcrypt-dev", ("crypt",), licence_text="LGPL-2.1"),
     Component("Mustache", "libkainjow-mustache-dev"),
     Component("OpenSSL", "libssl-dev", ("ssl", "crypto")),
     Component("Protocol Buffers", "libprotobuf-dev", ("protobuf",)),
@@ -131,6 +132,8 @@ def _copyright(machine: Machine, component: Component) -> str:
     root = machine.overlay if machine.is_from_debian_13(component.package) else ""
     with open(f"{root}/usr/share/doc/{component.package}/copyright", encoding="utf-8") as file:
         text = file.read()
+    if component.licence_text:
+        text += f"\nSee {_LICENCE_TEXTS}/{component.licence_text} below.\n"
     if not component.licence:
         return text
     paragraph, = (part for part in text.split("\n\n")
