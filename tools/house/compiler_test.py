@@ -132,6 +132,10 @@ class RealCompilers(unittest.TestCase):
         self.build_and_run("g++", "-D_GLIBCXX_ASSERTIONS", "-fno-canonical-system-headers")
         self.assertRegex(self.program.read_bytes(), rb"\0(gcc|/usr)/[^\0]*stl_vector.h")
 
+    def test_a_shared_library_can_load_another_libstdcxx_beside_the_static_one(self):
+        self.build_and_run("g++", f"@{self.directory}/static.flags", "-fuse-ld=gold",
+                           "-Wl,--no-as-needed", "-lprotobuf")
+
     def test_a_static_program_needs_no_file_of_the_compiler(self):
         self.build_and_run("g++", f"@{self.directory}/static.flags")
         self.assertNotRegex(subprocess.check_output(["readelf", "-d", self.program], text=True),
