@@ -85,6 +85,11 @@ class Search(unittest.TestCase):
         path = self.build_path(f"{self.bin}:{self.home}/later")
         self.assertEqual(self.call("gcc", "-dumpversion", path=path).stdout, "16\n")
 
+    def test_bazel_finds_a_gcc_that_only_the_users_path_has(self):
+        self.mock_gcc("own/gcc", "16")
+        directory = self.build_path(f"{self.bin}:{self.home}/own").split(":")[0]
+        self.assertEqual(self.call(TOOLS / "compiler").stdout.strip(), directory)
+
     def test_micromamba_installs_once_and_only_on_request(self):
         self.mock("bin/micromamba", MICROMAMBA)
         self.assertEqual(self.call(TOOLS / "compiler").returncode, 1)
