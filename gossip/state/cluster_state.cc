@@ -73,8 +73,11 @@ ServiceIndex::Instances InstancesIn(const StateDocument& document,
     if (!IsUsableHere(instance.endpoint, document)) continue;
     const auto same =
         std::ranges::find_if(known, [&instance](const auto& one) { return *one == instance; });
-    instances.push_back(
-        same != known.end() ? *same : std::make_shared<const ServiceInstance>(std::move(instance)));
+    if (same != known.end()) {
+      instances.push_back(*same);
+    } else {
+      instances.push_back(std::make_shared<const ServiceInstance>(std::move(instance)));
+    }
     if (instances.size() == kServicesMax) break;
   }
   return instances;

@@ -240,7 +240,7 @@ int Judge(Context& context, const api::Status& status, const std::optional<int64
   report.AddValue(
       "cert_s", certificate, thresholds.certificate, "the certificate's expiry date",
       [&](int64_t limit) { return "the node certificate expires within " + text(limit); });
-  return report.Print(context, std::move(summary));
+  return report.Print(context, summary);
 }
 
 int TellFailure(Context& context, State state, const Complaint& complaint) {
