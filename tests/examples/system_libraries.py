@@ -79,6 +79,7 @@ class SystemLibraries(unittest.TestCase):
     def test_one_error_lists_all_missing_libraries_until_they_are_installed(self) -> None:
         include = pathlib.Path(self.work, "sysroot/usr/include")
         include.mkdir(parents=True)
+        include.with_name("lib").symlink_to("/usr/lib")
 
         def install(*names: str) -> None:
             for name in names:
