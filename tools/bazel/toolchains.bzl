@@ -48,6 +48,9 @@ def _clang_toolchain_impl(context):
     flags = "cxx_flags = ["
     build = context.read("BUILD").replace(flags, flags + '"-Wno-deprecated-declarations", ')
 
+    # The map lists all of /usr/include, so each newly installed header would recompile everything.
+    build = build.replace('module_map = ":module.modulemap"', "module_map = None")
+
     # lld links three times as fast as gold, which Bazel selects.
     if context.path(LLVM + "/ld.lld").exists:
         build = build.replace("-fuse-ld=/usr/bin/ld.gold", "-fuse-ld=%s/ld.lld" % LLVM)
