@@ -9,15 +9,18 @@ import contextlib
 import functools
 import hashlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
+import pty
 import re
 import signal
 import socket
 import ssl
 import subprocess
 import sys
+import termios
 import textwrap
 import threading
 import time
@@ -596,11 +599,17 @@ class ServerTest(unittest.TestCase):
 def watch_demo():
     """Returns the overview's verdict once it shows both sides of the demo's partition."""
     page = Browser()
-    with subprocess.Popen([SOTTO, "demo", "--once", "--sottod", SOTTOD], text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as demo:
+    # On a terminal, the demo keeps a partition until a key heals it.
+    ours, theirs = pty.openpty()
+    demo = subprocess.Popen([SOTTO, "demo", "--sottod", SOTTOD], stdin=theirs, stdout=theirs,
+                            stderr=theirs)
+    with open(ours, encoding="utf-8") as screen, demo:
+        os.close(theirs)
         try:
-            page.driver.get(next(found[0] for line in demo.stdout
-                                 if (found := re.search(r"http://\S+", line))))
+            shown = "".join(itertools.takewhile(lambda line: "[q]" not in line, screen))
+            page.driver.get(re.search(r"http://[\w.:/?=#-]+", shown)[0])
+            wait_for("the demo reads keys", lambda: not termios.tcgetattr(ours)[3] & termios.ICANON)
+            os.write(ours, b"p")
 
             def verdict():
                 title, *sides = page.texts("#cluster h2, .split .group") or [""]
@@ -609,7 +618,8 @@ def watch_demo():
         finally:
             page.driver.quit()
             demo.send_signal(signal.SIGINT)
-            demo.stdout.read()
+            with contextlib.suppress(OSError):  # how Linux reports the end of a terminal
+                screen.read()
 
 
 @functools.cache
