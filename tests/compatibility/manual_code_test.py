@@ -1,6 +1,7 @@
 """Compiles the C++ of today's manual and of the releases' manuals, as a strict user would.
 
-tests/examples/out_of_tree.py and from_git.py also link the code of the releases.
+tests/examples/out_of_tree.py and from_git.py also link the code of the releases. The former
+checks it for clang's warnings, so only GCC reads it here.
 """
 
 import concurrent.futures
@@ -60,7 +61,7 @@ def errors_of(compiler, source):
 
 
 class ManualCodeTest(unittest.TestCase):
-    def expect_no_warning(self, programs):
+    def expect_no_warning(self, programs, compilers=None):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         sources = []
         for program in programs:
@@ -68,7 +69,7 @@ class ManualCodeTest(unittest.TestCase):
             sources += [folder / program.name / name for name in program.sources]
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
             errors = "".join(pool.map(lambda job: errors_of(*job),
-                                      itertools.product(("g++", clang()), sources)))
+                                      itertools.product(compilers or ("g++", clang()), sources)))
         if errors:
             self.fail(errors)
 
@@ -76,7 +77,7 @@ class ManualCodeTest(unittest.TestCase):
         programs = manual_code.frozen_programs()
         self.assertLessEqual({"v0_9_0_readme_1", "v0_9_0_names"},
                              {program.name for program in programs})
-        self.expect_no_warning(programs)
+        self.expect_no_warning(programs, ["g++"])
 
     def test_the_code_of_todays_manual_compiles(self):
         programs = manual_code.programs(manual_code.read_tree())

@@ -149,7 +149,9 @@ class Programs:
         packages = ",".join("sotto" if name == "sotto" else f"sotto-{name}"
                             for name in program.libraries)
         libraries = ["-lgtest_main", "-lgtest"] if program.is_unit_test else []
-        run(CLANG, "-std=c++20", GOLD, "-I.", *self.flags(packages, "cflags"), *program.sources,
+        # docs/building.md asks for -Wno-cpp if a source includes Abseil itself.
+        run(CLANG, "-std=c++20", "-Wall", "-Wextra", "-Werror", "-Wno-cpp", GOLD, "-I.",
+            *self.flags(packages, "cflags"), *program.sources,
             "-o", program.name, *libraries, *self.flags(packages, "libs"),
             cwd=f"{self.folder}/released")
 
