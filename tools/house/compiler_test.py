@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 TOOLS = Path(__file__).resolve().parents[1]
-REAL = "bash cat chmod cp dirname ln mkdir mktemp mv realpath rm sed sha256sum".split()
+REAL = "bash cat chmod cp dirname ln mkdir mktemp mv realpath rm sed sha256sum tail".split()
 CONDA_GCC = "mock-conda-linux-gnu-gcc"
 
 GCC = """\
@@ -25,15 +25,19 @@ mkdir -p "$2" && cp -r "$HOME/conda/bin" "$2"
 """
 USES_CXX23 = """\
 #include <iostream>
+#include <print>
 #include <ranges>
 #include <vector>
-int main() { std::cout << std::ranges::to<std::vector>(std::views::iota(0, 4))[3]; }
+int main() {
+  std::cout << std::ranges::to<std::vector>(std::views::iota(0, 4))[3];
+  std::print("{}", "");
+}
 """
 
 
 class Search(unittest.TestCase):
     def setUp(self):
-        self.home = Path(self.enterContext(tempfile.TemporaryDirectory(" josé"))).resolve()
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory("josé"))).resolve()
         self.bin = self.home / "bin"
         self.mock("bin/id", "echo 1000")
         for name in REAL:
@@ -107,6 +111,14 @@ class Search(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout), (1, ""))
         self.assertRegex(done.stderr, "no network\nerror SETUP_NO_GCC")
 
+    def test_a_killed_installation_is_repeated(self):
+        self.mock("bin/micromamba", MICROMAMBA + "kill -KILL $PPID")
+        self.assertNotEqual(self.call(TOOLS / "compiler", "--install").returncode, 0)
+        self.assertRegex(self.call(TOOLS / "compiler").stderr, "do +run tools/setup build")
+        self.mock("bin/micromamba", MICROMAMBA)
+        self.build_path()
+        self.assertEqual(len((self.home / "installed").read_text().splitlines()), 2)
+
     def test_its_own_commands_on_path_give_the_same_directory(self):
         self.mock_gcc("bin/gcc-16", "16")
         directory = self.call(TOOLS / "compiler").stdout
@@ -143,8 +155,8 @@ class RealCompilers(unittest.TestCase):
 
     def test_a_static_program_needs_no_file_of_the_compiler(self):
         self.build_and_run("g++", f"@{self.directory}/static.flags")
-        self.assertNotRegex(subprocess.check_output(["readelf", "-d", self.program], text=True),
-                            r"libstdc\+\+|RPATH|RUNPATH")
+        self.assertNotRegex(subprocess.check_output(["readelf", "-dV", self.program], text=True),
+                            r"libstdc\+\+|RPATH|RUNPATH|GCC_1[3-9]")
 
 
 if __name__ == "__main__":
