@@ -150,7 +150,9 @@ class Programs:
                             for name in program.libraries)
         libraries = ["-lgtest_main", "-lgtest"] if program.is_unit_test else []
         # docs/building.md asks for -Wno-cpp if a source includes Abseil itself.
-        run(CLANG, "-std=c++20", "-Wall", "-Wextra", "-Werror", "-Wno-cpp", GOLD, "-I.",
+        uses_abseil = any('#include "absl/' in program.files[name] for name in program.sources)
+        warnings = ["-Wall", "-Wextra", "-Werror", *(["-Wno-cpp"] if uses_abseil else [])]
+        run(CLANG, "-std=c++20", *warnings, GOLD, "-I.",
             *self.flags(packages, "cflags"), *program.sources,
             "-o", program.name, *libraries, *self.flags(packages, "libs"),
             cwd=f"{self.folder}/released")
