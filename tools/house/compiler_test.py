@@ -111,6 +111,16 @@ class Search(unittest.TestCase):
         self.assertEqual((done.returncode, done.stdout), (1, ""))
         self.assertRegex(done.stderr, "no network\nerror SETUP_NO_GCC")
 
+    def test_a_space_in_the_cache_stops_only_an_installation(self):
+        self.mock("bin/micromamba", MICROMAMBA)
+        command = [shutil.which("env"), f"XDG_CACHE_HOME={self.home}/a b", TOOLS / "compiler",
+                   "--install"]
+        self.assertRegex(self.call(*command).stderr, "(?s)SETUP_NO_CACHE.*XDG_CACHE_HOME")
+        self.assertFalse((self.home / "installed").exists())
+        self.mock_gcc("bin/gcc-16", "16")
+        path = self.call(*command).stdout.strip()
+        self.assertEqual(self.call("gcc", "-dumpversion", path=path).stdout, "16\n")
+
     def test_a_killed_installation_is_repeated(self):
         self.mock("bin/micromamba", MICROMAMBA + "kill -KILL $PPID")
         self.assertNotEqual(self.call(TOOLS / "compiler", "--install").returncode, 0)
