@@ -37,6 +37,7 @@ struct KeyPolicy {
   bool accept_plain = false;       // encryption.accept_plain_update; means nothing without a KEK
   // The highest generation that this node has used (NodeState): a wrapped key below it is refused.
   uint64_t generation_seen = 0;
+  bool is_sole_reader = false;  // store.sole_reader: no other program reads the key
 };
 
 struct StoredKey {

@@ -30,13 +30,14 @@ absl::StatusOr<RowContent> ContentOfRow(SqlTransaction& transaction, std::string
 
 absl::StatusOr<std::string> ChooseKeyRow(SqlTransaction& transaction, std::string_view cluster,
                                          std::string_view row, std::string_view value,
-                                         bool has_tables) {
+                                         bool is_sole_reader, bool has_tables) {
   if (row != kClusterKeyRow || !IsWrappedKey(value)) return std::string(row);
   if (has_tables) {
     SOTTO_ASSIGN_OR_RETURN(const std::string user,
                            FindSharedRowUser(transaction, cluster, /*only_readers=*/true));
     if (!user.empty()) return ClusterKeyRowOf(cluster);
   }
+  if (is_sole_reader) return std::string(row);
   const std::string own_rows = ClusterKeyRowOf("%");
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult foreign,

@@ -16,10 +16,11 @@
 namespace sotto {
 
 // The row for `value`. `row` is the one that the cluster uses so far, and need not exist.
+// `is_sole_reader` is that of KeyPolicy.
 // With `has_tables`, another cluster that uses the row counts like another program.
 absl::StatusOr<std::string> ChooseKeyRow(SqlTransaction& transaction, std::string_view cluster,
                                          std::string_view row, std::string_view value,
-                                         bool has_tables = false);
+                                         bool is_sole_reader, bool has_tables = false);
 
 }  // namespace sotto
 

@@ -89,10 +89,10 @@ absl::Status SystemsTable::Replace(std::string_view name,
 }
 
 absl::StatusOr<std::string> SystemsTable::RowForKey(std::string_view cluster, std::string_view row,
-                                                    std::string_view value) {
+                                                    std::string_view value, bool is_sole_reader) {
   if (database_ == nullptr || !IsWrappedKey(value)) return std::string(row);
   return TransactForValue(*database_, SqlMode::kRead, [&](SqlTransaction& transaction) {
-    return ChooseKeyRow(transaction, cluster, row, value);
+    return ChooseKeyRow(transaction, cluster, row, value, is_sole_reader);
   });
 }
 

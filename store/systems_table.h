@@ -50,7 +50,7 @@ class SystemsTable {
 
   // See ChooseKeyRow in key_row_choice.h. A table without a database returns `row`.
   absl::StatusOr<std::string> RowForKey(std::string_view cluster, std::string_view row,
-                                        std::string_view value);
+                                        std::string_view value, bool is_sole_reader);
 
  protected:
   // For a class that overrides every virtual method: there is no database behind it.

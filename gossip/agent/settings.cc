@@ -54,6 +54,7 @@ KeyPolicy KeyPolicyOf(const AgentConfig& config, KekRingRef keks) {
   policy.allow_hex_looking = config.encryption.allow_hex_looking_key;
   policy.keks = std::move(keks);
   policy.accept_plain = config.encryption.accept_plain_update;
+  policy.is_sole_reader = config.store.sole_reader;
   return policy;
 }
 

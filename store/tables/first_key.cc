@@ -50,7 +50,7 @@ absl::StatusOr<FirstKeyAction> JudgeSharedRow(SqlTransaction& transaction, std::
     return key == nullptr ? FirstKeyAction::kAddOwnRow : FirstKeyAction::kKeep;
   }
   SOTTO_ASSIGN_OR_RETURN(bool must_stay, MayHaveForeignTables(transaction));
-  must_stay = must_stay || !rows.foreign_row.empty();
+  must_stay = (must_stay || !rows.foreign_row.empty()) && !policy.is_sole_reader;
   if (key == nullptr)
     return must_stay || rows.keys.empty() ? FirstKeyAction::kKeep : FirstKeyAction::kReplace;
   // An operator has imported a former cluster's key on purpose.

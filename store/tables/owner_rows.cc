@@ -239,7 +239,8 @@ absl::StatusOr<std::string> ReplaceClusterRows(SqlTransaction& transaction, cons
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster, /*lock=*/false));
   SOTTO_ASSIGN_OR_RETURN(const bool has_others, HasOtherClusters(transaction, cluster));
   SOTTO_ASSIGN_OR_RETURN(const auto left, FindUsedSharedKey(transaction, cluster, rows, policy));
-  if (has_own_row || has_others || !rows.foreign_row.empty()) RequireOwnRow(cluster, &rows);
+  const bool has_other_reader = !rows.foreign_row.empty() && !policy.is_sole_reader;
+  if (has_own_row || has_others || has_other_reader) RequireOwnRow(cluster, &rows);
   SOTTO_RETURN_IF_ERROR(DeleteClusterRows(transaction, cluster));
   SOTTO_RETURN_IF_ERROR(WriteOnlyKey(transaction, rows, key, policy, event));
   if (left && !rows.keys.empty()) {

@@ -47,6 +47,7 @@ struct StoreCopyParams {
   SqlTime deadline;  // of the whole
   // Told before each step, with its number; null: nobody.
   std::function<void(int step)> progress;
+  bool is_sole_reader = false;  // as in KeyPolicy
 };
 
 struct StoreCopyReport {

@@ -65,8 +65,9 @@ absl::Status WriteSystemsKey(SqlTransaction& transaction, const KeyRows& rows,
         absl::StrCat(transaction.where(), ": the row ", rows.row,
                      " contains a manually written key, which sotto does not overwrite"));
   }
-  SOTTO_ASSIGN_OR_RETURN(const std::string row, ChooseKeyRow(transaction, write.cluster, rows.row,
-                                                             write.value, /*has_tables=*/true));
+  SOTTO_ASSIGN_OR_RETURN(const std::string row,
+                         ChooseKeyRow(transaction, write.cluster, rows.row, write.value,
+                                      policy.is_sole_reader, /*has_tables=*/true));
   if (is_missing || row != rows.row) return AddSystemsRow(transaction, row, write.value);
   SOTTO_RETURN_IF_ERROR(SetSystemsRow(transaction, row, write.value));
   if (!unknown) return absl::OkStatus();

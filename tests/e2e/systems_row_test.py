@@ -126,6 +126,39 @@ class SystemsRowTest(unittest.TestCase):
         self.assertEqual(len(output.splitlines()), 7)
         self.assertIn("(1d)", output)
 
+    def test_the_schedule_runs_once_every_host_is_the_sole_reader(self):
+        self.write("Version")
+        cluster = self.cluster("edge")
+        for name in ("a", "b"):
+            cluster.place(name, cluster.host(name))
+            cluster.host(name).settings["store.url"] = self.url
+        cluster.create_all(with_key=False)
+        for name in ("a", "b"):
+            cluster.start(name)
+
+        def set_sole_reader(name):
+            cluster.stop_for_restart(name)
+            cluster.host(name).settings.update({"store.sole_reader": "true", "store.poll": "200ms",
+                                                "rotation.interval": "4s"})
+            cluster.start(name)
+            cluster.wait_for_members()
+
+        set_sole_reader("a")
+        wait_for("b pauses the schedule", lambda: (
+            "table Systems of b" in cluster.run("a", "keys", "status").replace("\n", " ")))
+        self.assertEqual(self.rows(), {SHARED: self.first})
+        set_sole_reader("b")
+        wait_for("a scheduled key", lambda: self.rows()[SHARED] != self.first,
+                 details=cluster.log_tails)
+        self.assertEqual(list(self.rows()), [SHARED])
+        self.assertNotIn("SYSTEMS_SHARED", cluster.run("b", "keys", "status", with_stderr=True))
+
+    def test_a_sole_reader_keeps_an_encrypted_key_in_the_shared_row(self):
+        self.write("Version")
+        self.reset(self.init("trial"))
+        self.start_with_kek("edge", {"store.sole_reader": "true"})
+        self.assertEqual(self.rows(), {SHARED: self.active()})
+
     def test_another_programs_table_also_protects_the_key(self):
         self.sql("CREATE TABLE Posts (Id INT)")
         self.reset(self.init())
@@ -194,8 +227,9 @@ class SystemsRowTest(unittest.TestCase):
         key = pathlib.Path(cluster.folder, "cluster.key").read_text().strip()
         self.assertEqual(self.rows(), {SHARED: key})
 
-    def start_with_kek(self, name):
+    def start_with_kek(self, name, settings=()):
         cluster = self.init(name, start=False)
+        cluster.host("a").settings.update(settings)
         cluster.local("a", "kek", "generate", "--to", f"{cluster.folder}/kek")
         cluster.host("a").settings["encryption.kek"] = f"file:{cluster.folder}/kek"
         cluster.start("a")

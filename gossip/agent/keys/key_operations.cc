@@ -237,7 +237,7 @@ void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
 // Reports what would block the next rotation, even before it is due.
 void KeyOperations::AddObstacles(const ClusterRows& rows, const KeyReport& report,
                                  KeyOverview* out) const {
-  absl::Status own_table = CheckOwnTable(rows);
+  absl::Status own_table = CheckOwnTable(rows, reconciler_.settings().rotation);
   own_table.Update(CheckOtherTables(parts_.shared_rows.Hosts(rows, parts_.survey.Answers())));
   out->remark = own_table.ok() ? report.remark : own_table;
   if (!own_table.ok() && !report.remark.ok()) {

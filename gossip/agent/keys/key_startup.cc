@@ -536,6 +536,7 @@ KeyOptions KeyOptionsOf(const KeyStartup& start, const FirstKeys& keys) {
   options.poll = std::chrono::milliseconds(config.store.poll.millis());
   options.rotation.interval_ms = config.rotation.interval.millis();
   options.rotation.retire_after_ms = config.rotation.retire_after.millis();
+  options.rotation.is_sole_reader = config.store.sole_reader;
   options.frames_max = static_cast<uint64_t>(config.rotation.frames_max);
   options.table_status = keys.table_status;
   options.from_cache = keys.from_cache;

@@ -46,6 +46,7 @@ struct AgentConfig {
     Duration poll = Duration::Seconds(10);
     std::string when_down = "cached";  // or "refuse"
     std::string ca = {};               // a path or "env:NAME"; a CA in `url` overrides it
+    bool sole_reader = false;          // no other program reads the cluster key
   };
   struct Discovery {
     // With a store on a server, a join token turns this on, and the configuration file's default is

@@ -145,8 +145,10 @@ constexpr CodeInfo kRotationPages[] = {
      "The table has rows that sotto did not write, for example from a Mattermost server. Such an "
      "application reads the key only at startup, so a rotation would disconnect it from its "
      "peers. With separate databases, one such host pauses the schedule on all members.",
-     "To rotate the key, stop the other application, run `sotto keys rotate`, and start the "
-     "application again. To rotate automatically, move the cluster to its own database with "
+     "If the rows belong to the program that embeds sotto, and nothing else reads the key, set "
+     "store.sole_reader on every node. Otherwise stop the other application, run `sotto keys "
+     "rotate`, and start the application again. To rotate automatically, move the cluster to its "
+     "own database with "
      "`sotto store copy`. To leave the application's key unchanged, give the cluster its own row; "
      "see docs/database-sharing.md."},
 };

@@ -306,6 +306,10 @@ constexpr KeySpec kSchema[] = {
     Key<&Config::store, &Store::create>(
         "store.create", kBool, "false",
         "create the SQLite file and the Systems table if they do not exist"),
+    Key<&Config::store, &Store::sole_reader>(
+        "store.sole_reader", kBool, "false",
+        "no other program reads the cluster key, although the Systems table has an application's "
+        "rows; set it on every node to let the rotation schedule run"),
     Ranged(Key<&Config::store, &Store::poll>("store.poll", kDuration, "10s",
                                              "how often to poll the database for key changes"),
            100 * kMs, kDay),

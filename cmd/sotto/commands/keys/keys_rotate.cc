@@ -142,7 +142,8 @@ RotationRecord Watch(Context& context, KeyCalls& calls, const RotationOrder& ord
 std::string NextStepText(const RotationRecord& record) {
   if (!record.needs_only_restart) return "Warning: " + record.remark;
   return "Another program also uses the table Systems, and may still have the old key "
-         "(SYSTEMS_SHARED; `sotto keys status` has the details). Restart that program now.";
+         "(SYSTEMS_SHARED; `sotto keys status` has the details). Restart that program now. "
+         "If only sotto reads the key, set store.sole_reader.";
 }
 
 int Finish(Context& context, const ApiClient& client, const RotationRecord& record,

@@ -86,6 +86,10 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
   Progress progress(context);
   StoreCopyParams params;
   params.cluster = cluster;
+  if (flags.cluster.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+    params.is_sole_reader = config.store.sole_reader;
+  }
   params.actor = LocalActor();
   params.now_ms = UnixMillis();
   params.deadline = std::chrono::steady_clock::now() + limit;

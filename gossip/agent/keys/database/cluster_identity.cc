@@ -358,9 +358,10 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
     const KeyEvent event{clock_(),   actor,
                          "replace",  "the rows of another cluster were deleted",
                          generation, key->id()};
-    SOTTO_ASSIGN_OR_RETURN(row,
-                           ReplaceClusterRows(transaction, *key, policy,
-                                              evidence_.has_own_row || has_other_program, event));
+    SOTTO_ASSIGN_OR_RETURN(
+        row, ReplaceClusterRows(
+                 transaction, *key, policy,
+                 evidence_.has_own_row || (has_other_program && !policy.is_sole_reader), event));
     return WriteRow(transaction, Finding::OfTakeOver(), generation);
   };
   SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kWrite, replace));

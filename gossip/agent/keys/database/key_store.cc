@@ -46,7 +46,8 @@ absl::StatusOr<std::shared_ptr<KeyTable>> KeyStore::Table() {
 }
 
 void KeyStore::WarnIfRowShared(const KeyRows& rows) const {
-  if (CheckOwnTable(rows).ok() || parts_.keyring.policy().keks != nullptr) return;
+  if (CheckOwnTable(rows, parts_.settings.rotation).ok() || parts_.keyring.policy().keks != nullptr)
+    return;
   parts_.env.Log({LogLevel::kWarn,
                   "shared_row_changed",
                   {{"code", codes::kSystemsShared},

@@ -92,9 +92,10 @@ std::vector<std::string> SharedRowReports::Hosts(const ClusterRows& rows,
         std::max(relayed[host], answer.at_ms - int64_t{1'000} * answer.claim.shared_row_age_s);
   }
   for (const auto& [host, at_ms] : Update(*view, relayed)) hosts.insert(host);
-  // CheckOwnTable decides for the hosts that use this database.
+  // CheckOwnTable decides for the hosts that use this database, unless their settings differ.
+  const bool decides_for_others = !parts_.settings.rotation.is_sole_reader;
   std::erase_if(hosts, [&](const std::string& host) {
-    return host == parts_.settings.node || rows.FindMember(host) != nullptr;
+    return host == parts_.settings.node || (decides_for_others && rows.FindMember(host) != nullptr);
   });
   return {hosts.begin(), hosts.end()};
 }
@@ -110,7 +111,7 @@ bool SharedRowReports::Forget(const std::string& host) {
 std::optional<SharedRowReports::Announcement> SharedRowReports::Observe(const KeyRows& rows) {
   // During a data load, the other program's rows can be missing too.
   if (!rows.row_status.ok()) return std::nullopt;
-  Announcement report{!CheckOwnTable(rows).ok(), {}};
+  Announcement report{!CheckOwnTable(rows, parts_.settings.rotation).ok(), {}};
   bool was_shared = false;
   {
     const MutexLock lock(mutex_);

@@ -201,7 +201,8 @@ bool RotationDriver::NeedsAllMembers(const KeyRows& rows) {
   const bool leads = Leads(rows, rank);
   if (HasExpiredKey(rows, now_ms))
     return leads || TakesOverRemoval(rows, rank, now_ms) || !IsLeadersTable(rows, parts_);
-  return leads && IsRotationDue(rows, parts_.settings.rotation, now_ms) && CheckOwnTable(rows).ok();
+  return leads && IsRotationDue(rows, parts_.settings.rotation, now_ms) &&
+         CheckOwnTable(rows, parts_.settings.rotation).ok();
 }
 
 RotationPlan RotationDriver::StandBy(const KeyRows& rows) {
@@ -213,7 +214,7 @@ RotationPlan RotationDriver::StandBy(const KeyRows& rows) {
   // Beside another program, a scheduled rotation stays due indefinitely.
   if (IsRotationDue(rows, parts_.settings.rotation, parts_.env.UnixMs()) &&
       WhyReplace(rows).empty() && Leads(rows, RankAmong(living, parts_.settings.node))) {
-    plan.blocked = CheckOwnTable(rows);
+    plan.blocked = CheckOwnTable(rows, parts_.settings.rotation);
     plan.by_design = true;
   }
   return plan;

@@ -208,15 +208,18 @@ absl::Status CheckCompany(const StoreSharing& sharing) {
                    dead.empty() ? "" : ". Not reachable: ", NameList(dead)));
 }
 
-absl::Status CheckOwnTable(const KeyRows& rows) {
-  if (rows.foreign_row.empty() || rows.row.starts_with(ClusterKeyRowOf("")))
+absl::Status CheckOwnTable(const KeyRows& rows, const RotationSettings& settings) {
+  if (settings.is_sole_reader || rows.foreign_row.empty() ||
+      rows.row.starts_with(ClusterKeyRowOf("")))
     return absl::OkStatus();
   return Blocked(
       codes::kSystemsShared,
-      absl::StrCat("scheduled key rotation is off, because another program also uses the "
-                   "table Systems (it has the row ",
-                   rows.foreign_row, ") and may read the key in ", rows.row,
-                   ". Restart that program after each manual rotation"));
+      absl::StrCat(
+          "scheduled key rotation is off, because another program also uses the "
+          "table Systems (it has the row ",
+          rows.foreign_row, ") and may read the key in ", rows.row,
+          ". Restart that program after each manual rotation. If only sotto reads the key, "
+          "set store.sole_reader"));
 }
 
 absl::Status CheckOtherTables(const std::vector<std::string>& hosts) {
@@ -226,7 +229,8 @@ absl::Status CheckOtherTables(const std::vector<std::string>& hosts) {
       absl::StrCat(
           "scheduled key rotation is off, because another program also uses the table Systems of ",
           NameList(hosts),
-          " and may read the key there. Restart that program after each manual rotation"));
+          " and may read the key there. Restart that program after each manual rotation. If only "
+          "sotto reads the key, set store.sole_reader there"));
 }
 
 absl::Status CheckSupported(const std::vector<std::string>& members) {
@@ -380,7 +384,7 @@ RotationPlan PlanRotation(const ClusterRows& rows, const std::vector<LivingMembe
   if (!is_late || sharing.living < 2) plan.blocked.Update(CheckCompany(sharing));
   plan.by_design = sharing.kind == DatabaseKind::kFile && !usage_due && !is_late;
   if (plan.blocked.ok()) {
-    plan.blocked = CheckOwnTable(rows);
+    plan.blocked = CheckOwnTable(rows, settings);
     plan.by_design = !usage_due;
   }
   if (!plan.blocked.ok()) return plan;

@@ -25,6 +25,7 @@ namespace sotto {
 struct RotationSettings {
   int64_t interval_ms = int64_t{30} * 86'400'000;  // 0: no schedule
   int64_t retire_after_ms = int64_t{24} * 3'600'000;
+  bool is_sole_reader = false;  // store.sole_reader
 };
 
 // What is known of the members that live, alive or suspected.
@@ -143,7 +144,7 @@ absl::Status CheckShared(const ClusterRows& rows, const std::vector<LivingMember
 absl::Status CheckCompany(const StoreSharing& sharing);
 // SYSTEMS_SHARED: another program reads the Systems table, and perhaps the key's row; that one is
 // changed by hand alone.
-absl::Status CheckOwnTable(const KeyRows& rows);
+absl::Status CheckOwnTable(const KeyRows& rows, const RotationSettings& settings);
 // The same for the `hosts` with other databases that report such a row. OK if there is none.
 absl::Status CheckOtherTables(const std::vector<std::string>& hosts);
 // STORE_NOT_SHARED: the schedule waits for these `members`, which lack a required capability.
