@@ -146,8 +146,8 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
   const api::FrameCounts& frames = data.frames;
   line("members", MembersText(context, data));
   line("key", KeyInUseText(data.key));
-  line("messages", HumanCount(frames.received) + " in, " + HumanCount(frames.sent) + " out, " +
-                       DropsLine(frames));
+  line("packets", HumanCount(frames.received) + " in, " + HumanCount(frames.sent) + " out, " +
+                      DropsLine(frames));
   line("database", StoreText(data));
   line("TLS", CertificateText(data.certificate));
   const std::vector<api::Handler>& handlers = data.handlers;
