@@ -97,6 +97,7 @@ struct LeaseDriver::StandingRequest {
   std::mutex mutex;  // guards what follows
   lease::Grant grant;
   absl::Status failure;
+  std::string other_holder;  // as last seen while this request waited
 };
 
 class LeaseDriver::Handle final : public Lease {
@@ -140,6 +141,14 @@ class LeaseDriver::Handle final : public Lease {
     return standing_->failure;
   }
 
+  std::optional<std::string> Holder() const override {
+    if (driver_->fork_.InChild()) return std::nullopt;
+    if (Token()) return driver_->name();
+    const std::lock_guard lock(standing_->mutex);
+    if (standing_->other_holder.empty()) return std::nullopt;
+    return standing_->other_holder;
+  }
+
  private:
   const std::shared_ptr<LeaseDriver> driver_;
   const std::shared_ptr<StandingRequest> standing_;
@@ -168,6 +177,10 @@ void LeaseDriver::OnStandingResult(const std::shared_ptr<StandingRequest>& stand
   {
     const std::lock_guard lock(standing->mutex);
     standing->failure = status;
+    // A request that gets no answer learns nothing new.
+    if (result.outcome != lease::Outcome::kNoMajority) {
+      standing->other_holder = result.outcome == lease::Outcome::kHeld ? result.held_by : "";
+    }
     if (!status.ok() && result.outcome != lease::Outcome::kLost) return;
     if (std::exchange(standing->grant, result.grant).token == result.grant.token) return;
   }

@@ -129,5 +129,19 @@ TEST_F(SimClusterLeaseTest, InvalidRequestsAreRefused) {
   EXPECT_EQ(SetVoters({"n0"}), "LOCK_MEMBER_UNREACHABLE");
 }
 
+TEST_F(SimClusterLeaseTest, AWaitingRequestKnowsTheHolder) {
+  ASSERT_EQ(SetVoters({"n0", "n1", "n2"}), "");
+  auto first = Request(3);
+  const auto second = Request(0);
+  EXPECT_EQ(first->Holder(), "n3");
+  EXPECT_EQ(second->Holder(), "n3");
+  first.reset();
+  cluster_.RunFor(2s);
+  EXPECT_EQ(second->Holder(), "n0");
+  cluster_.Partition({{0}, {1, 2, 3}});
+  cluster_.RunFor(5s);
+  EXPECT_EQ(second->Holder(), std::nullopt);
+}
+
 }  // namespace
 }  // namespace sotto

@@ -52,6 +52,10 @@ class Lease {
   // Why the last attempt to acquire or renew failed; OK if it did not. LOCK_HELD, LOCK_NO_VOTERS,
   // LOCK_NO_MAJORITY, LOCK_RESET_NEEDED, LOCK_LIMIT, LOCK_LOST.
   virtual absl::Status LastFailure() const = 0;
+  // The member that held the lock when this node last saw it, which can be this member. A waiting
+  // request looks about once a second. Empty if no holder is known. Use it to route work, and
+  // Token() to guard it.
+  virtual std::optional<std::string> Holder() const { return std::nullopt; }
 };
 
 struct VoterChange {
