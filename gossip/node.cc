@@ -13,8 +13,10 @@
 #include "crypto/openssl_check.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/bus/cancellation.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/node/ask_and_wait.h"
+#include "gossip/node/exception_log.h"
 #include "gossip/node/first_result.h"
 #include "gossip/node/leave_status.h"
 #include "gossip/node/log_queue.h"
@@ -36,7 +38,7 @@ namespace {
 // What a call waits beyond its timeout for the loop to say that it has passed.
 constexpr std::chrono::seconds kLoopGrace{1};
 constexpr std::chrono::milliseconds kWaitCheckInterval{2};
-// How long Send waits in a callback other than on_message before it suspects a deadlock.
+// How long Send waits in a callback before it suspects a deadlock.
 constexpr Duration kCallbackSendPatience = Duration::Millis(250);
 
 // What the destructor gives the log sink for the records that still wait.
@@ -75,6 +77,7 @@ class Node::Impl {
       log_ = std::make_shared<LogQueue>(std::move(options.log),
                                         MakeRunner(options, "sotto-log", &log_loop_));
       options.log = [log = log_](const LogRecord& record) { log->Write(record); };
+      runner_->SetExceptionListener(ExceptionLog(options.log));
     }
     SOTTO_ASSIGN_OR_RETURN(core_, NodeCore::Create(std::move(options), io, runner_));
     auto view = std::make_shared<NodeView>(*views().View());
@@ -154,7 +157,7 @@ class Node::Impl {
         "(io_context::run)");
   }
 
-  // Waits until every `done` of SendAsync has run, unless this thread may have to run them.
+  // Waits until every `done` of SendAsync and Call has run, unless this thread may have to run them.
   // The deadline protects a caller that holds a lock which they need.
   absl::Status AwaitSendCallbacks(Instant deadline) {
     if (MustNotBlock() || runner_->InCallback()) return absl::OkStatus();
@@ -163,7 +166,9 @@ class Node::Impl {
       return absl::OkStatus();
     }
     const auto drain = [this](NodeParts& parts, auto done) {
-      if (!parts.messaging.owes_callbacks()) return done(absl::OkStatus());
+      if (!parts.messaging.owes_callbacks() && !parts.bus.driver().owes_callbacks()) {
+        return done(absl::OkStatus());
+      }
       parts.bus.driver().LimitSends({});  // a `done` may send again
       runner_->Post([done] { done(absl::OkStatus()); });
     };
@@ -171,8 +176,8 @@ class Node::Impl {
     Run([](NodeParts& parts) { parts.bus.driver().UnlimitSends(); });
     if (drained.ok()) return absl::OkStatus();
     return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
-                      "the node has left, but callbacks of SendAsync have not finished in time; "
-                      "keep what they use valid until the node is destroyed");
+                      "the node has left, but callbacks of SendAsync or Call have not finished in "
+                      "time; keep what they use valid until the node is destroyed");
   }
 
   // This thread runs the embedder's loop, and may be the only one that does.
@@ -187,7 +192,7 @@ class Node::Impl {
   const NodeContext& context() const { return core_->parts().context; }
   ViewPublisher& views() const { return core_->parts().views; }
   const StatePublisher& state() const { return core_->parts().state; }
-  Topics& topics() const { return core_->parts().bus.driver(); }
+  BusDriver& bus() const { return core_->parts().bus.driver(); }
   const MessageInbox& inbox() const { return core_->parts().bus.inbox(); }
   StateWriter& state_writer() const { return core_->parts().state_writer; }
   uint64_t log_exceptions() const { return log_ ? log_->exceptions() : 0; }
@@ -455,9 +460,7 @@ absl::Status Node::Send(std::string_view member, std::string_view payload,
   if (impl_->context().runner()->InCallback()) {
     check_deadlock = [&inbox = impl_->inbox(), member,
                       start = SteadyNow()]() -> std::optional<absl::Status> {
-      if (!inbox.HasWaiting()) return std::nullopt;
-      if (inbox.InCallback()) return absl::OkStatus();
-      if (SteadyNow() - start < kCallbackSendPatience) return std::nullopt;
+      if (!inbox.HasWaiting() || SteadyNow() - start < kCallbackSendPatience) return std::nullopt;
       return SendStatus(bus::Outcome::kUnconfirmed, std::string(member),
                         "Send stopped waiting, because its callback blocks incoming messages. The "
                         "message stays queued; use SendAsync in callbacks");
@@ -481,7 +484,7 @@ absl::Status Node::SendAsync(std::string_view member, std::string payload,
   });
 }
 
-Topics& Node::topics() { return impl_->topics(); }
+Topics& Node::topics() { return impl_->bus(); }
 
 absl::Status Node::SendDatagram(std::string_view member, std::string_view payload) {
   return impl_->Run(
@@ -565,6 +568,20 @@ void NodeInternals::SendLeaseDatagram(std::string_view member, std::string paylo
 }
 
 MessageReceivers& NodeInternals::message_receivers() { return *impl_->inbox().receivers(); }
+
+BusDriver& NodeInternals::bus() { return impl_->bus(); }
+
+CallbackRunner& NodeInternals::callbacks() { return *impl_->context().runner(); }
+
+void NodeInternals::After(std::chrono::milliseconds delay, std::function<void()> callback,
+                          std::stop_token stop) {
+  if (impl_->fork().InChild()) return;
+  const auto start = [this, delay](std::function<void()> on_time) {
+    return impl_->Run(
+        [&](NodeParts& parts) { return parts.timers.Start(Bounded(delay), std::move(on_time)); });
+  };
+  StartCancellableTimer(impl_->context().runner(), std::move(callback), std::move(stop), start);
+}
 
 void NodeInternals::ExpectMembersFor(std::chrono::milliseconds time) {
   impl_->Run([&](NodeParts& parts) { parts.bus.driver().ExpectMembersFor(time); });

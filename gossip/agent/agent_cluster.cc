@@ -2,10 +2,12 @@
 
 #include <chrono>
 #include <functional>
+#include <stop_token>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "gossip/bus/calling_cluster.h"
 #include "gossip/bus/message_receivers.h"
 #include "gossip/node/node_internals.h"
 
@@ -20,10 +22,13 @@ class NodeSubscription final : public Cluster::Subscription {
   const std::unique_ptr<Node::Subscription> inner_;
 };
 
-class AgentCluster final : public Cluster {
+class AgentCluster final : public CallingCluster {
  public:
   AgentCluster(std::string name, Node& node, Leases& leases)
-      : name_(std::move(name)), node_(node), leases_(leases) {}
+      : CallingCluster(NodeInternals(node).bus()),
+        name_(std::move(name)),
+        node_(node),
+        leases_(leases) {}
 
   const std::string& name() const override { return name_; }
   std::shared_ptr<const NodeView> View() const override { return node_.View(); }
@@ -57,6 +62,11 @@ class AgentCluster final : public Cluster {
   }
   std::unique_ptr<Subscription> WatchMessages(MessageCallback callback) override {
     return NodeInternals(node_).message_receivers().Add(std::move(callback));
+  }
+
+  void After(std::chrono::milliseconds delay, std::function<void()> callback,
+             std::stop_token stop) override {
+    NodeInternals(node_).After(delay, std::move(callback), std::move(stop));
   }
 
   Topics& topics() override { return node_.topics(); }

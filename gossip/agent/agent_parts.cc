@@ -35,6 +35,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
+#include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_internals.h"
 #include "sotto/coded_error.h"
 #include "store/files/first_start.h"
@@ -170,8 +171,10 @@ bool WasOnlyMember(const FirstContacts& contacts, const AgentParts& parts) {
 absl::Status MakeLeases(AgentParts& parts) {
   const AgentConfig& config = parts.config;
   SOTTO_ASSIGN_OR_RETURN(const uint64_t lease_seed, RandomSeed64());
-  LeaseService::Options lease_options{config.node.name, config.node.state_dir, lease_seed,
-                                      std::bind_front(&CallbackThread::Post, &parts.callbacks),
+  const auto post = [&parts](std::function<void()> callback) {
+    NodeInternals(*parts.node).callbacks().PostCall(std::move(callback));
+  };
+  LeaseService::Options lease_options{config.node.name, config.node.state_dir, lease_seed, post,
                                       parts.log};
   SOTTO_RETURN_IF_ERROR(FillRandom(lease_options.new_handle_key));
   lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };

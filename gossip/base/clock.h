@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <ctime>
 
 #include "sotto/time.h"
 
@@ -25,6 +26,12 @@ inline int64_t SteadyNanos() {
       .count();
 }
 inline Instant SteadyNow() { return Instant::FromNanos(SteadyNanos()); }
+// The same clock, up to 10 ms late. It is several times cheaper to read.
+inline int64_t CoarseSteadyNanos() {
+  timespec now{};
+  clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+  return now.tv_sec * 1'000'000'000 + now.tv_nsec;
+}
 
 }  // namespace sotto
 

@@ -84,7 +84,8 @@ void BusDriver::UpdateMembership() {
                    "this node has been evicted, so it cannot exchange messages with the cluster");
   } else if (has_name_conflict_) {
     status = CodedError(absl::StatusCode::kUnavailable, codes::kNameConflict,
-                        "another process uses this node's name, so this one cannot use topics");
+                        "another process uses this node's name, so this one cannot use topics or "
+                        "calls");
   } else if (leave_ == Leave::kDone) {
     status = NodeHasLeft();
   }
@@ -100,8 +101,11 @@ void BusDriver::SetEvicted(bool is_evicted) {
 void BusDriver::ExpectMembersFor(std::chrono::milliseconds time) {
   const std::lock_guard lock(*lock_);
   if (is_stopped_ || (time.count() <= 0 && !expects_members_until_)) return;
-  expects_members_until_ = Deadline(time);
-  if (boot_id_) StepLater();
+  // A later end needs no step, because the timer of the earlier one causes it.
+  const Instant until = Deadline(time);
+  const bool is_extension = expects_members_until_ && until > *expects_members_until_;
+  expects_members_until_ = until;
+  if (boot_id_ && !is_extension) StepLater();
 }
 
 absl::Status BusDriver::CheckNotEvicted() {
@@ -224,6 +228,7 @@ void BusDriver::Stop() {
   const std::lock_guard lock(*lock_);
   is_stopped_ = true;
   for (const auto& [id, done] : std::exchange(sends_, {})) done(NodeStopped());
+  StopCalls();
   for (const auto& [id, waiter] : std::exchange(waiters_, {})) {
     if (waiter.runs_at_stop) waiter.then();
   }
@@ -283,8 +288,8 @@ void BusDriver::Perform(const bus::NotifyUnreachable& action) {
 }
 
 void BusDriver::PerformActions() {
-  for (const bus::Action& action : machine_.TakeActions()) {
-    std::visit([this](const auto& one) { Perform(one); }, action);
+  for (bus::Action& action : machine_.TakeActions()) {
+    std::visit([this](auto& one) { Perform(std::move(one)); }, action);
   }
 }
 
@@ -309,6 +314,7 @@ void BusDriver::Step() {
     expects_members_until_.reset();
     UpdateJoinState();
   }
+  RemoveCancelledCalls();
   Instant next = std::min(Machine().Step(), expects_members_until_.value_or(Instant::Never()));
   DeliverRuleGaps();
   PerformActions();

@@ -1,8 +1,8 @@
-// Runs the bus machine for one node, real or simulated, and implements Topics on it.
+// Runs the bus machine for one node, real or simulated, and implements Topics and calls on it.
 // Each of the bus_driver*.cc files has one job. The machine decides when messages may be missing.
 //
 // Ownership: shared. The host must stay valid until Stop(). Threads: any; every method takes the
-// node lock, and the host is called under it. Errors: see Topics and Node::Send.
+// node lock, and the host is called under it. Errors: see Topics, Cluster and Node::Send.
 #ifndef SOTTO_GOSSIP_BUS_BUS_DRIVER_H_
 #define SOTTO_GOSSIP_BUS_BUS_DRIVER_H_
 
@@ -15,6 +15,7 @@
 #include <mutex>
 #include <optional>
 #include <span>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,7 +23,9 @@
 #include "absl/status/status.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/bus/client_topics.h"
+#include "gossip/bus/incoming_call.h"
 #include "gossip/bus/local_topics.h"
+#include "gossip/bus/outgoing_call.h"
 #include "gossip/bus/topic_subscriber.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/protocol/bus/machine.h"
@@ -58,10 +61,13 @@ class BusHost {
   virtual bool CanWrite(bus::StreamId stream) = 0;
   virtual void Write(bus::StreamId stream, std::span<const bus::Frame> frames) = 0;
   virtual void Deliver(const bus::DeliverMessage& message) = 0;
+  // Posts IncomingCall::Run. It drops the call if there is no room, or if the call waits too long.
+  virtual void Deliver(std::shared_ptr<IncomingCall> call) = 0;
   // From the certificate of a process that is not a listed member. Empty if it has no stream.
   virtual std::optional<MemberGroup> GroupOfDialer(const BootId& boot_id) = 0;
 };
 
+absl::Status CheckMessageSize(size_t bytes);
 // The refusals of Send() that need no queue. `to` is the row of `member`, if there is one.
 absl::Status CheckSend(std::string_view member, const std::optional<MemberInfo>& to, size_t bytes);
 // The status that Send() returns for an outcome.
@@ -88,6 +94,7 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   TopicStats Stats() override;
   void Finish() override;
   void ReportLoss(std::string_view topic) override;
+  absl::Status Drain(std::chrono::milliseconds timeout) override;
   void BlockFinish(bool is_blocked) override;
   bool IsFinished() override;
   // See bus::Machine.
@@ -100,6 +107,19 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   // The host delivers incoming messages to these.
   MessageReceivers& receivers() { return *receivers_; }
 
+  // See Cluster. Without `member`, these two call all members.
+  void Call(std::optional<std::string_view> member, std::string_view name, std::string payload,
+            std::chrono::milliseconds timeout, OutgoingCall::Done done, std::stop_token stop);
+  std::vector<MemberReply> CallAndWait(std::optional<std::string_view> member,
+                                       std::string_view name, std::string payload,
+                                       std::chrono::milliseconds timeout);
+  absl::StatusOr<std::unique_ptr<Cluster::Subscription>> Serve(std::string_view name,
+                                                               Cluster::CallHandler handler,
+                                                               ServeOptions options);
+  // Whether the `done` of a call has yet to return.
+  bool owes_callbacks() const { return backlog_->callbacks > 0; }
+  void AddCallStats(NodeStats* stats);
+
   // The host's inputs; see bus::Machine.
   void OnEvent(const Event& event);
   void OnStateReady(bool is_ready);
@@ -109,7 +129,7 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   // The host was suspended, which the node's clock does not show.
   void OnSuspended(Duration lasted);
   // Refuses publishers from now on, and flushes within `timeout`. The end marks may take half as
-  // long again. Beside the flush, it waits for the messages of Send(). Then it calls `done` under
+  // long again. Beside the flush, it waits for messages and calls. Then it calls `done` under
   // the node lock. CANCELLED: the node has stopped. MESSAGE_TIMEOUT: subscribers may get neither
   // the messages nor a gap, and the leave continues.
   void BeginLeave(std::chrono::milliseconds timeout, const std::function<void(absl::Status)>& done);
@@ -130,7 +150,8 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   void OnFrames(bus::StreamId stream, std::span<bus::Frame> frames);
   void OnPartialFrame(bus::StreamId stream);
   void OnPathTrouble(bus::StreamId stream);
-  void FinishMessage(const bus::Ticket& ticket, bus::Outcome outcome);
+  // A deferred call gets two receipts. `is_first` is true for one of them.
+  void FinishMessage(const bus::Ticket& ticket, bus::Receipt receipt, bool is_first = true);
   void Step();
   void Stop();
 
@@ -154,6 +175,17 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
     std::function<Instant()> deadline{};  // when `then` runs even without the condition
   };
 
+  struct Served {
+    std::shared_ptr<IncomingCall::Handler> handler;
+    ServeOptions options;
+  };
+  // A call's request to one member.
+  struct OpenRequest {
+    std::shared_ptr<OutgoingCall> call;
+    size_t index = 0;               // of its result
+    std::optional<BootId> process;  // empty for this node
+  };
+
   // A longer wait could overflow a clock.
   static constexpr std::chrono::milliseconds kWaitMax = std::chrono::hours(365 * 24);
 
@@ -172,6 +204,11 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   bool LacksSubscribers();
   // MESSAGE_TIMEOUT if LacksSubscribers().
   absl::Status CheckSubscribersKnown();
+  // Whether this node has published while it reached nobody, and other replicas seem to run.
+  bool MissesRunningReplicas();
+  // Waits for `is_flushed`, and explains a failure. Call it without the node lock.
+  absl::Status AwaitFlush(const std::function<bool()>& is_flushed,
+                          std::chrono::milliseconds timeout);
   // Holds once everything that was published before this call is acknowledged.
   std::function<bool()> FlushCondition();
   void AwaitSubscriptions(std::chrono::milliseconds timeout);
@@ -180,8 +217,23 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   void Unsubscribe(const std::string& topic, const std::shared_ptr<TopicSubscriber>& subscriber);
 
   // bus_driver_send.cc
-  void Perform(const bus::DeliverMessage& action);
+  void Perform(bus::DeliverMessage action);
   void Perform(const bus::SendFinished& action);
+  void StepAfterSend(const BootId& to, Instant deadline);
+  bool HasOpenSends() const { return !sends_.empty() || !calls_.empty(); }
+
+  // bus_driver_call.cc
+  void DeliverCall(bus::DeliverMessage request, bool is_limited);
+  // The refusals of a call that do not depend on the member.
+  absl::Status CheckCall(const OutgoingCall& call, size_t bytes, std::chrono::milliseconds timeout);
+  bool IsLimited(const std::string& member);
+  absl::StatusOr<uint64_t> EnqueueCall(const MemberInfo& to, const bus::Message& request,
+                                       Instant deadline);
+  void StartCall(std::shared_ptr<OutgoingCall> call, std::optional<std::string_view> member,
+                 std::string payload, std::chrono::milliseconds timeout);
+  void RemoveCancelledCalls();
+  void FinishCall(const bus::SendFinished& finished);
+  void StopCalls();
 
   // bus_driver_leave.cc
   void CancelFinish();
@@ -271,6 +323,16 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   std::map<uint64_t, std::function<void(absl::Status)>> sends_;  // each `done`, by message id
   size_t unfinished_messages_ = 0;           // incoming ones that await FinishMessage()
   Instant sends_end_at_ = Instant::Never();  // set by LimitSends()
+  uint64_t reported_subscribers_ = 0;        // the lost subscribers that Flush() has reported
+
+  // The application's calls.
+  std::map<std::string, Served> served_;
+  std::map<uint64_t, OpenRequest> calls_;  // by message id
+  const std::shared_ptr<CallBacklog> backlog_ = std::make_shared<CallBacklog>();
+  uint64_t calls_answered_ = 0;
+  uint64_t calls_failed_ = 0;
+  uint64_t calls_received_ = 0;
+  uint64_t calls_refused_ = 0;
 };
 
 }  // namespace sotto

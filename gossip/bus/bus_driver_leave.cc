@@ -75,8 +75,8 @@ absl::Status BusDriver::CheckLeaveFlush() {
 }
 
 void BusDriver::AwaitSends(Instant end, std::function<void()> then) {
-  if (is_stopped_ || sends_.empty() || host_.Now() >= end) return then();
-  waiters_[next_waiter_++] = {[this] { return sends_.empty(); }, std::move(then), true,
+  if (is_stopped_ || !HasOpenSends() || host_.Now() >= end) return then();
+  waiters_[next_waiter_++] = {[this] { return !HasOpenSends(); }, std::move(then), true,
                               [end] { return end; }};
   StepLater();
 }

@@ -174,15 +174,59 @@ std::function<bool()> BusDriver::FlushCondition() {
   };
 }
 
+bool BusDriver::MissesRunningReplicas() {
+  return expects_members_until_ && host_.Now() < *expects_members_until_ &&
+         (machine_.has_published_alone() || HasPublishedWhileCutOff());
+}
+
 absl::Status BusDriver::Flush(std::chrono::milliseconds timeout) {
+  SOTTO_RETURN_IF_ERROR(fork_.Check());
+  const auto self = shared_from_this();
+  std::unique_lock lock(*lock_);
+  if (is_stopped_) return NodeStopped();
+  if (boot_id_) UpdateMachine();
+  // Calls that overlap all report a loss, because it may concern the messages of each.
+  const uint64_t reported = reported_subscribers_;
+  const auto has_lost = [this, reported] { return machine_.lost_subscribers().count > reported; };
+  // A returned member must acknowledge its gap, so the position is taken after the return.
+  const auto is_flushed = std::make_shared<std::function<bool()>>();
+  const auto has_ended = [this, has_lost, is_flushed] {
+    if (!*is_flushed && !MissesRunningReplicas()) *is_flushed = FlushCondition();
+    return (*is_flushed && (*is_flushed)()) || has_lost();
+  };
+  has_ended();
+  lock.unlock();
+  absl::Status status = AwaitFlush(has_ended, timeout);
+  lock.lock();
+  if (status.ok() && has_lost()) {
+    reported_subscribers_ = machine_.lost_subscribers().count;
+    return CodedError(absl::StatusCode::kUnavailable, codes::kMessageUnconfirmed,
+                      "the published messages may not have arrived: the subscriber " +
+                          machine_.lost_subscribers().latest +
+                          " was declared dead before it acknowledged them; if it is still "
+                          "running, it gets a gap");
+  }
+  if (!absl::IsDeadlineExceeded(status) || *is_flushed) return status;
+  return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
+                    "the published messages may not have arrived: this node reaches no member, and "
+                    "other replicas have recently refreshed their discovery rows; check TCP and "
+                    "UDP on the gossip port");
+}
+
+absl::Status BusDriver::Drain(std::chrono::milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   const auto self = shared_from_this();
   std::unique_lock lock(*lock_);
   if (is_stopped_) return NodeStopped();
   const std::function<bool()> is_flushed = FlushCondition();
   lock.unlock();
+  return AwaitFlush(is_flushed, timeout);
+}
+
+absl::Status BusDriver::AwaitFlush(const std::function<bool()>& is_flushed,
+                                   std::chrono::milliseconds timeout) {
   Await(is_flushed, Deadline(timeout));
-  lock.lock();
+  const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
   // To an evicted node, the subscribers look dead.
   if (leave_ != Leave::kDone) SOTTO_RETURN_IF_ERROR(local_.membership());

@@ -52,8 +52,8 @@ absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::str
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   SOTTO_RETURN_IF_ERROR(ValidateTopic(topic));
   const std::string name = options.prefix ? bus::PrefixPattern(topic) : std::string(topic);
-  const auto subscriber =
-      std::make_shared<TopicSubscriber>(runner_, std::move(callback), std::move(options));
+  const auto subscriber = std::make_shared<TopicSubscriber>(runner_, std::move(callback),
+                                                            std::move(options), local_.gaps());
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
   SOTTO_RETURN_IF_ERROR(local_.membership());
@@ -92,11 +92,14 @@ std::vector<std::string> BusDriver::Subscribers(std::string_view topic) {
 TopicStats BusDriver::Stats() {
   if (fork_.InChild()) return {};
   const std::lock_guard lock(*lock_);
-  return {.published = published_,
-          .received = machine_.received(),
-          .gaps = local_.gaps(),
-          .queued_bytes = machine_.QueuedBytes(),
-          .subscriptions = local_.subscriptions()};
+  TopicStats stats{.published = published_,
+                   .received = machine_.received(),
+                   .queued_bytes = machine_.QueuedBytes(),
+                   .subscriptions = local_.subscriptions()};
+  for (size_t reason = 0; reason < kGapReasons; ++reason) {
+    stats.gaps += stats.gaps_by_reason[reason] = (*local_.gaps())[reason];
+  }
+  return stats;
 }
 
 }  // namespace sotto

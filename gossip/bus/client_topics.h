@@ -1,10 +1,11 @@
 // What sottod needs of a node's topics, because it publishes for other processes: its clients.
 //
-// Ownership: it belongs to the node. Threads: any; no call waits. Errors: only of PublishMixed().
-// After the node has stopped, the other calls do nothing.
+// Ownership: it belongs to the node. Threads: any; only Drain() waits. Errors: only of that and
+// PublishMixed(). After the node has stopped, the other calls do nothing.
 #ifndef SOTTO_GOSSIP_BUS_CLIENT_TOPICS_H_
 #define SOTTO_GOSSIP_BUS_CLIENT_TOPICS_H_
 
+#include <chrono>
 #include <cstddef>
 #include <span>
 #include <string_view>
@@ -22,10 +23,8 @@ class ClientTopics : public Topics {
   // topic is forbidden or has no room, and returns how many it has published. An error means none.
   virtual absl::StatusOr<size_t> PublishMixed(std::span<const std::string_view> topics,
                                               std::span<const std::string_view> payloads) = 0;
-  // A client may have lost messages of `topic`, or of all topics if it is empty. Each subscription
-  // that would have got them gets a gap from this node (GapReason::kLateSubscription).
-  // Like a message, the gap cancels an earlier Finish(), and Flush() and Leave() wait for it.
-  virtual void ReportLoss(std::string_view topic) = 0;
+  // Flush() for a stop. It neither reports a dead subscriber nor waits for one.
+  virtual absl::Status Drain(std::chrono::milliseconds timeout) = 0;
   // With true, it takes back the promise of Finish(), as a publish does. Finish() then does nothing
   // until a call with false.
   virtual void BlockFinish(bool is_blocked) = 0;

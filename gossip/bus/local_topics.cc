@@ -123,8 +123,7 @@ void LocalTopics::ReportOwnLoss(const std::string& from, std::string_view topic)
 
 void LocalTopics::Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delivery) {
   unread_bytes_ += sizeof(bus::DeliveryRef);
-  if (delivery->gap) ++gaps_;
-  if (!subscriber.Push(delivery)) ++gaps_;
+  subscriber.Push(delivery);
 }
 
 void LocalTopics::PushReady(const std::string& topic, TopicSubscriber& subscriber) {
@@ -191,7 +190,7 @@ void LocalTopics::LimitUnreadBytes(const bus::Delivery& added) {
   for (const auto& [bytes, subscriber] : longest_first) {
     unread_bytes_ = MeasureUnreadBytes();
     if (unread_bytes_ <= target) return;
-    if (subscriber->Overflow()) ++gaps_;
+    subscriber->Overflow();
   }
 }
 

@@ -37,7 +37,7 @@ class LocalTopics {
   bool Matches(std::string_view topic) const;
   size_t patterns() const { return topics_.size(); }
   uint64_t subscriptions() const { return subscriptions_; }
-  uint64_t gaps() const { return gaps_; }
+  const std::shared_ptr<GapCounts>& gaps() const { return gaps_; }
 
   // Why this node is no longer a member, or OK.
   const absl::Status& membership() const { return membership_; }
@@ -76,7 +76,7 @@ class LocalTopics {
   bus::PatternIndex index_;
   absl::Status membership_;
   uint64_t subscriptions_ = 0;
-  uint64_t gaps_ = 0;
+  const std::shared_ptr<GapCounts> gaps_ = std::make_shared<GapCounts>();
 };
 
 }  // namespace sotto

@@ -4,51 +4,6 @@
 
 namespace sotto {
 
-class MessageReceivers::Receiver {
- public:
-  explicit Receiver(Cluster::MessageCallback callback)
-      : callback_(std::make_shared<Cluster::MessageCallback>(std::move(callback))) {}
-
-  bool Call(const ReceivedMessage& message) {
-    const std::lock_guard lock(mutex_);
-    const auto callback = callback_;  // the callback may destroy its subscription
-    if (callback) (*callback)(message);
-    return callback != nullptr;
-  }
-
-  void Close() {
-    const std::lock_guard lock(mutex_);
-    callback_.reset();
-  }
-
- private:
-  std::recursive_mutex mutex_;  // held during the callback, so that Close waits for it
-  std::shared_ptr<Cluster::MessageCallback> callback_;
-};
-
-class MessageReceivers::Handle final : public Cluster::Subscription {
- public:
-  Handle(std::weak_ptr<MessageReceivers> owner, std::shared_ptr<Receiver> receiver)
-      : owner_(std::move(owner)), receiver_(std::move(receiver)) {}
-
-  ~Handle() override {
-    if (fork_.InChild()) {
-      NeverDestroy(receiver_);
-      return;
-    }
-    if (const auto owner = owner_.lock()) {
-      const std::lock_guard lock(owner->mutex_);
-      std::erase(owner->receivers_, receiver_);
-    }
-    receiver_->Close();
-  }
-
- private:
-  const ForkGuard fork_;
-  const std::weak_ptr<MessageReceivers> owner_;
-  const std::shared_ptr<Receiver> receiver_;
-};
-
 MessageReceivers::MessageReceivers(Cluster::MessageCallback first) : first_(std::move(first)) {}
 
 std::unique_ptr<Cluster::Subscription> MessageReceivers::Add(Cluster::MessageCallback callback) {
@@ -56,7 +11,13 @@ std::unique_ptr<Cluster::Subscription> MessageReceivers::Add(Cluster::MessageCal
   const auto receiver = std::make_shared<Receiver>(std::move(callback));
   const std::lock_guard lock(mutex_);
   receivers_.push_back(receiver);
-  return std::make_unique<Handle>(weak_from_this(), receiver);
+  return MakeSubscription([weak = weak_from_this(), receiver] {
+    if (const auto owner = weak.lock()) {
+      const std::lock_guard held(owner->mutex_);
+      std::erase(owner->receivers_, receiver);
+    }
+    receiver->Close();
+  });
 }
 
 void MessageReceivers::Clear() {
@@ -78,7 +39,7 @@ bool MessageReceivers::Deliver(const ReceivedMessage& message) const {
   lock.unlock();
   bool is_received = first_ != nullptr;
   if (first_) first_(message);
-  for (const auto& receiver : receivers) is_received |= receiver->Call(message);
+  for (const auto& receiver : receivers) is_received |= receiver->Run(message);
   return is_received;
 }
 

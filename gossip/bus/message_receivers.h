@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gossip/base/fork_watch.h"
+#include "gossip/bus/guarded_callback.h"
 #include "sotto/cluster.h"
 
 namespace sotto {
@@ -29,8 +30,7 @@ class MessageReceivers : public std::enable_shared_from_this<MessageReceivers> {
   bool Deliver(const ReceivedMessage& message) const;
 
  private:
-  class Handle;
-  class Receiver;
+  using Receiver = GuardedCallback<const ReceivedMessage&>;
 
   const ForkGuard fork_;
   const Cluster::MessageCallback first_;

@@ -40,24 +40,25 @@ TopicItems ItemsOf(std::vector<bus::DeliveryRef> deliveries) {
 }  // namespace
 
 TopicSubscriber::TopicSubscriber(std::shared_ptr<CallbackRunner> runner, Topics::Callback callback,
-                                 SubscribeOptions options)
+                                 SubscribeOptions options, std::shared_ptr<GapCounts> gaps)
     : runner_(std::move(runner)),
       options_(std::move(options)),
+      gaps_(std::move(gaps)),
       has_callback_(callback != nullptr),
       callback_(std::move(callback)),
       queue_(options_.queue_bytes_max) {}
 
-bool TopicSubscriber::Push(bus::DeliveryRef delivery) {
+void TopicSubscriber::Push(bus::DeliveryRef delivery) {
+  if (delivery->gap) CountGap(*delivery->gap);
   std::unique_lock lock(mutex_);
   const bool was_empty = queue_.empty();
-  const bool had_room = queue_.Push(std::move(delivery));
+  if (!queue_.Push(std::move(delivery))) CountGap(GapReason::kSlowSubscriber);
   lock.unlock();
   if (was_empty) {
     filled_.notify_all();
     if (has_callback_) ScheduleCallbacks();
     if (options_.on_available) options_.on_available();
   }
-  return had_room;
 }
 
 size_t TopicSubscriber::QueuedBytes() {
@@ -70,11 +71,11 @@ size_t TopicSubscriber::QueuedDeliveries() {
   return queue_.size();
 }
 
-bool TopicSubscriber::Overflow() {
+void TopicSubscriber::Overflow() {
   const std::lock_guard lock(mutex_);
-  if (queue_.empty()) return false;
+  if (queue_.empty()) return;
   queue_.Overflow();
-  return true;
+  CountGap(GapReason::kSlowSubscriber);
 }
 
 void TopicSubscriber::Cancel() {
@@ -127,6 +128,7 @@ void TopicSubscriber::ReportFailedCallback() {
   runner_->Run(this, [this] {
     if (!is_closed_) callback_({.kind = TopicItem::kGap, .reason = GapReason::kCallbackFailed});
     owes_gap_ = false;
+    CountGap(GapReason::kCallbackFailed);
   });
 }
 
@@ -139,7 +141,10 @@ void TopicSubscriber::RunCallbacks() {
   while (has_next()) {
     bool has_thrown = true;
     const bool has_run = runner_->Run(this, [&] {
-      while (has_next()) callback_(taken_.items[next_item_++]);
+      while (has_next()) {
+        callback_(taken_.items[next_item_++]);
+        runner_->NoteNextCallback();
+      }
       has_thrown = false;
     });
     if (!has_run) return;

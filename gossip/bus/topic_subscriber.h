@@ -5,6 +5,7 @@
 #ifndef SOTTO_GOSSIP_BUS_TOPIC_SUBSCRIBER_H_
 #define SOTTO_GOSSIP_BUS_TOPIC_SUBSCRIBER_H_
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
@@ -28,18 +29,20 @@ class DeliverySubscription : public TopicSubscription {
   virtual absl::StatusOr<std::vector<bus::DeliveryRef>> TakeDeliveries() = 0;
 };
 
+// The gap notices of all subscriptions of one node, by GapReason.
+using GapCounts = std::array<std::atomic<uint64_t>, kGapReasons>;
+
 class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
  public:
   TopicSubscriber(std::shared_ptr<CallbackRunner> runner, Topics::Callback callback,
-                  SubscribeOptions options);
+                  SubscribeOptions options, std::shared_ptr<GapCounts> gaps);
 
   bool includes_own() const { return options_.include_own; }
-  // False if the queue overflowed.
-  bool Push(bus::DeliveryRef delivery);
+  void Push(bus::DeliveryRef delivery);
   size_t QueuedBytes();
   size_t QueuedDeliveries();
-  // Replaces the queued items with a gap. False if there were none.
-  bool Overflow();
+  // Replaces the queued items with a gap, if there are any.
+  void Overflow();
   // The node has stopped.
   void Cancel();
   // While `status` is an error, Take() fails once the queue is empty.
@@ -52,12 +55,14 @@ class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
   void Close();
 
  private:
+  void CountGap(GapReason reason) { ++(*gaps_)[static_cast<size_t>(reason)]; }
   void ScheduleCallbacks();
   void RunCallbacks();
   void ReportFailedCallback();
 
   const std::shared_ptr<CallbackRunner> runner_;
   const SubscribeOptions options_;
+  const std::shared_ptr<GapCounts> gaps_;
   const bool has_callback_;
   Topics::Callback callback_;
   TopicItems taken_;  // for the callback, which has had the items before `next_item_`

@@ -77,7 +77,8 @@ absl::Status AppMessaging::Send(std::string_view member, std::string payload,
   bus_.CheckOutbound(info->claims->boot_id);
   return bus_.driver().Send(*info, std::move(payload), timeout,
                             [this, done = std::move(done)](absl::Status status) {
-                              context_.stats().messages_delivered += status.ok();
+                              NodeStats& stats = context_.stats();
+                              ++(status.ok() ? stats.messages_delivered : stats.messages_failed);
                               done(std::move(status));
                             });
 }

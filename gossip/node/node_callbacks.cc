@@ -3,7 +3,10 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/strand.hpp>
+#include <exception>
 #include <utility>
+
+#include "gossip/base/clock.h"
 
 namespace sotto {
 
@@ -29,22 +32,48 @@ void CallbackRunner::PostCall(std::function<void()> callback) {
 
 bool CallbackRunner::Run(const void* owner, const std::function<void()>& callback) {
   if (fork_.InChild()) return false;
+  const Instant started = SteadyNow();
   {
     const std::lock_guard lock(mutex_);
     if (is_stopped_) return false;
     running_ = true;
     owner_ = owner;
     runner_ = std::this_thread::get_id();
+    started_ns_.store(started.nanos(), std::memory_order_relaxed);
   }
   try {
     callback();
+  } catch (const std::exception& error) {
+    ReportException(error.what());
   } catch (...) {
-    exceptions_.fetch_add(1, std::memory_order_relaxed);
+    ReportException("the exception is no std::exception");
   }
+  const Duration took = SteadyNow() - started;
   const std::lock_guard lock(mutex_);
   running_ = false;
+  times_.Add(took);
   idle_.notify_all();
   return true;
+}
+
+void CallbackRunner::ReportException(std::string_view what) {
+  exceptions_.fetch_add(1, std::memory_order_relaxed);
+  if (on_exception_) on_exception_(what);
+}
+
+void CallbackRunner::NoteNextCallback() {
+  started_ns_.store(CoarseSteadyNanos(), std::memory_order_relaxed);
+}
+
+decltype(NodeStats::callback_times) CallbackRunner::times() const {
+  const std::lock_guard lock(mutex_);
+  return times_;
+}
+
+Duration CallbackRunner::RunningFor() const {
+  const std::lock_guard lock(mutex_);
+  if (!running_) return {};
+  return Duration::Nanos(SteadyNanos() - started_ns_.load(std::memory_order_relaxed));
 }
 
 bool CallbackRunner::AwaitIdle(const void* owner) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,6 +21,8 @@
 
 namespace sotto {
 
+class BusDriver;
+class CallbackRunner;
 class MessageReceivers;
 
 // A callback that runs under the node's lock must neither block nor call the node.
@@ -80,8 +83,13 @@ class NodeInternals {
   void SendLeaseDatagram(std::string_view member, std::string payload);
   // The receivers of Cluster::WatchMessages.
   MessageReceivers& message_receivers();
+  // It makes and serves the calls of Cluster.
+  BusDriver& bus();
+  CallbackRunner& callbacks();
+  // As Cluster::After.
+  void After(std::chrono::milliseconds delay, std::function<void()> callback, std::stop_token stop);
   // Other nodes seem to be running. For this long from now, Topics::Flush waits after a publish
-  // unless this node has met a member. Each call replaces the previous one.
+  // that has reached no member. Each call replaces the previous one.
   void ExpectMembersFor(std::chrono::milliseconds time);
   // The number of subscriptions with WatchOptions::answers_queries.
   size_t CountQueryHandlers() const;

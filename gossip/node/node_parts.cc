@@ -127,7 +127,8 @@ NodeParts::NodeParts(const InternalNodeOptions& options, Resources& resources)
       bus(sessions, dialer, joiner, events, options, resources.lock),
       listener(sessions, bus, query_streams, options),
       datagrams(context, *transport, cipher, signer, keys, rtt, dialer),
-      messaging(context, dialer, bus, options) {
+      messaging(context, dialer, bus, options),
+      timers(context, resources.lock) {
   trust.SetRulesListener([this] { bus.driver().OnRulesChanged(); });
   context.reached().SetListener([this] { views.MarkOutdated(); });
 }
@@ -144,6 +145,7 @@ void NodeParts::Stop() {
   commands.FinishLeaves(cancelled);
   bus.Stop();
   messaging.Stop(cancelled);
+  timers.Stop();
   boot_number.Stop();
 }
 
@@ -153,6 +155,9 @@ NodeStats NodeParts::Stats() {
   stats.certificates_cached = context.cache().certificates();
   stats.statements_cached = context.cache().statements();
   stats.callback_exceptions = context.runner()->exceptions();
+  stats.callback_times = context.runner()->times();
+  stats.callback_running_for = context.runner()->RunningFor();
+  bus.driver().AddCallStats(&stats);
   stats.protocol = context.protocol().counters();
   return stats;
 }

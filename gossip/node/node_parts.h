@@ -15,6 +15,7 @@
 #include "gossip/network/udp_transport.h"
 #include "gossip/node/app_events.h"
 #include "gossip/node/app_messaging.h"
+#include "gossip/node/app_timers.h"
 #include "gossip/node/boot_number_writer.h"
 #include "gossip/node/datagram_path.h"
 #include "gossip/node/joiner.h"
@@ -76,6 +77,7 @@ class NodeParts {
   StreamListener listener;
   DatagramPath datagrams;
   AppMessaging messaging;
+  AppTimers timers;
 
  private:
   struct Resources;

@@ -297,7 +297,7 @@ void Protocol::HandleRoundTrip(Instant now, std::string_view member, Duration me
 void Protocol::EnableBus() {
   // Peers treat a member without these bits as unsupported.
   router_->local.AddCapability(kCapabilityBus | kCapabilityTopicPrefixes);
-  router_->local.AddCapability(kCapabilityEndedProcesses);
+  router_->local.AddCapability(kCapabilityEndedProcesses | kCapabilityCalls);
 }
 
 // COMPAT(0.10.0): its tokens ignore the clock while a live voter lacks kCapabilityClockTokens.

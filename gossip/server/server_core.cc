@@ -12,6 +12,7 @@
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
+#include "gossip/bus/client_topics.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/node/leave_status.h"
 #include "gossip/node/node_internals.h"
@@ -273,7 +274,7 @@ absl::Status ServerCore::Ready() const {
 // The admin API keeps running meanwhile, so that lock holders can renew.
 absl::Status ServerCore::FlushTopics(std::chrono::milliseconds timeout) {
   api_->RefusePublishers();
-  return agent_->node().topics().Flush(timeout);
+  return ClientTopicsOf(agent_->node()).Drain(timeout);
 }
 
 absl::Status ServerCore::Leave(std::chrono::milliseconds timeout) {

@@ -604,12 +604,12 @@ absl::Status SimCluster::SendAsync(uint32_t node, std::string_view member, std::
                                    std::function<void(absl::Status)> done) {
   impl_->CheckRunning(node, "SendAsync()");
   return impl_->bus().Send(node, member, std::move(payload), timeout,
-                           impl_->log().KeepException(std::move(done)));
+                           std::move(done));
 }
 
 void SimCluster::OnMessage(uint32_t node, std::function<void(const ReceivedMessage&)> callback) {
   impl_->CheckNode(node);
-  impl_->bus().SetMessageCallback(node, impl_->log().KeepException(std::move(callback)));
+  impl_->bus().SetMessageCallback(node, std::move(callback));
 }
 
 void SimCluster::BreakStreams(uint32_t node) {

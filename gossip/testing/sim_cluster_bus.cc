@@ -159,7 +159,13 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
         const bool is_received = driver_->receivers().Deliver(received) || callback;
         outcome = is_received ? bus::Outcome::kDelivered : bus::Outcome::kRefused;
       });
-      driver_->FinishMessage(message.ticket, outcome);
+      driver_->FinishMessage(message.ticket, {.outcome = outcome});
+    });
+  }
+
+  void Deliver(std::shared_ptr<IncomingCall> call) override {
+    runner_->Post([this, call = std::move(call)]() mutable {
+      if (Now() < call->deadline()) IncomingCall::Run(std::move(call), *runner_);
     });
   }
 

@@ -7,14 +7,13 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <exception>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
-#include <utility>
+#include <string_view>
 
 #include "gossip/testing/world.h"
 
@@ -41,18 +40,8 @@ class SimLog : public std::enable_shared_from_this<SimLog> {
   std::string RoutineLines() const;
   std::string NowText() const;
 
-  // Returns `callback`, but keeps the text of its exception, which the node only counts.
-  template <typename... Args>
-  std::function<void(Args...)> KeepException(std::function<void(Args...)> callback) {
-    if (!callback) return nullptr;
-    return [this, inner = std::move(callback)](Args... args) {
-      try {
-        inner(std::forward<Args>(args)...);
-      } catch (const std::exception& error) {
-        if (first_exception_.empty()) first_exception_ = error.what();
-        throw;
-      }
-    };
+  void NoteException(std::string_view what) {
+    if (first_exception_.empty()) first_exception_ = what;
   }
   const std::string& first_exception() const { return first_exception_; }
   // The reason for a failure after a callback has thrown.

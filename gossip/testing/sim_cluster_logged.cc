@@ -52,7 +52,7 @@ class LoggedTopics final : public Topics {
     const Callback log_item =
         std::bind_front(LogTopicItem, log_.weak_from_this(), node_, std::string(topic));
     if (callback) {
-      callback = [log_item, call = log_.KeepException(std::move(callback))](const TopicItem& item) {
+      callback = [log_item, call = std::move(callback)](const TopicItem& item) {
         log_item(item);
         call(item);
       };
@@ -62,7 +62,7 @@ class LoggedTopics final : public Topics {
     return std::make_unique<LoggedSubscription>(std::move(subscription), log_item);
   }
   void WhenRoom(std::string_view topic, std::function<void()> callback) override {
-    inner_->WhenRoom(topic, log_.KeepException(std::move(callback)));
+    inner_->WhenRoom(topic, std::move(callback));
   }
   absl::Status PublishBatch(std::string_view topic,
                             std::span<const std::string_view> payloads) override {
@@ -78,6 +78,7 @@ class LoggedTopics final : public Topics {
   }
   TopicStats Stats() override { return inner_->Stats(); }
   void Finish() override { inner_->Finish(); }
+  void ReportLoss(std::string_view topic) override { inner_->ReportLoss(topic); }
 
  private:
   const std::shared_ptr<Topics> inner_;

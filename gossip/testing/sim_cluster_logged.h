@@ -1,5 +1,5 @@
 // A simulated process's topics and leases, which also write to the report: gaps, the readiness of
-// subscriptions, changes of a lock's holder, and the exceptions of callbacks.
+// subscriptions, and changes of a lock's holder.
 //
 // Ownership: subscriptions and leases may outlive the log. Threads: none. Errors: unchanged.
 #ifndef SOTTO_GOSSIP_TESTING_SIM_CLUSTER_LOGGED_H_

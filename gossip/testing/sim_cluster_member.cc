@@ -1,11 +1,13 @@
 #include "gossip/testing/sim_cluster_member.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <variant>
 
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/bus/cancellation.h"
 #include "gossip/bus/message_receivers.h"
 #include "gossip/node/member_commands.h"
 #include "gossip/node/state/state_writer.h"
@@ -28,7 +30,8 @@ class SimSubscription final : public Cluster::Subscription {
 
 SimMember::SimMember(sim::World& world, uint32_t node, SimBus& bus, std::shared_ptr<Leases> leases,
                      SimLog& log, Host host)
-    : world_(world),
+    : CallingCluster(bus.At(node)),
+      world_(world),
       node_(node),
       name_(world.name(node)),
       bus_(bus),
@@ -40,6 +43,7 @@ SimMember::SimMember(sim::World& world, uint32_t node, SimBus& bus, std::shared_
       leases_(LogLeases(std::move(leases), log, name_)),
       watchers_(runner_),
       state_(runner_, world.core(node).own_state()) {
+  runner_->SetExceptionListener(std::bind_front(&SimLog::NoteException, &log));
   state_.Perform(StateReady{world.is_state_ready(node)});
 }
 
@@ -63,7 +67,7 @@ std::shared_ptr<const NodeView> SimMember::View() const {
 std::unique_ptr<Cluster::Subscription> SimMember::Watch(WatchCallback callback,
                                                         WatchOptions options) {
   return std::make_unique<SimSubscription<WatchQueue>>(
-      watchers_.Add(log_.KeepException(std::move(callback)), options, View()));
+      watchers_.Add(std::move(callback), options, View()));
 }
 
 absl::Status SimMember::SetTags(std::vector<Tag> tags) {
@@ -74,8 +78,7 @@ absl::Status SimMember::SetTags(std::vector<Tag> tags) {
 }
 
 std::unique_ptr<Cluster::Subscription> SimMember::WatchState(StateWatcher watcher) {
-  return std::make_unique<SimSubscription<StateSubscription>>(
-      state_.Watch(log_.KeepException(std::move(watcher))));
+  return std::make_unique<SimSubscription<StateSubscription>>(state_.Watch(std::move(watcher)));
 }
 
 absl::StatusOr<uint64_t> SimMember::UpdateState(const StateUpdate& update) {
@@ -126,7 +129,7 @@ absl::StatusOr<QueryId> SimMember::Query(QueryParams params, QueryReplyCallback 
   SOTTO_ASSIGN_OR_RETURN(const QueryId id, SignAndSend("query", prepare));
   log_.AddRoutine(name_ + " sends query " + params.name);
   // The world reports replies later.
-  queries_.Add(id, log_.KeepException(std::move(on_reply)), log_.KeepException(std::move(on_end)));
+  queries_.Add(id, std::move(on_reply), std::move(on_end));
   return id;
 }
 
@@ -142,11 +145,24 @@ absl::Status SimMember::SendAsync(std::string_view member, std::string payload,
                                   std::function<void(absl::Status)> done) {
   SOTTO_RETURN_IF_ERROR(CheckRunning());
   SOTTO_RETURN_IF_ERROR(CheckOwnRule(Permission::kMessage, member));
-  return bus_.Send(node_, member, std::move(payload), timeout, log_.KeepException(std::move(done)));
+  return bus_.Send(node_, member, std::move(payload), timeout, std::move(done));
 }
 
 std::unique_ptr<Cluster::Subscription> SimMember::WatchMessages(MessageCallback callback) {
-  return driver_->receivers().Add(log_.KeepException(std::move(callback)));
+  return driver_->receivers().Add(std::move(callback));
+}
+
+void SimMember::After(std::chrono::milliseconds delay, std::function<void()> callback,
+                      std::stop_token stop) {
+  if (is_stopped()) return;
+  // A year is the longest delay of a real node, too.
+  delay = std::clamp<std::chrono::milliseconds>(delay, {}, std::chrono::days(365));
+  // The runner drops the callback if the process has ended, and delays it during a pause.
+  const auto start = [this, delay](std::function<void()> on_time) {
+    world_.After(delay, std::move(on_time));
+    return nullptr;
+  };
+  StartCancellableTimer(runner_, std::move(callback), std::move(stop), start);
 }
 
 // ---- the simulator's inputs ---------------------------------------------------------------------

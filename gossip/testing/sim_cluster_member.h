@@ -11,10 +11,12 @@
 #include <functional>
 #include <memory>
 #include <set>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "gossip/bus/calling_cluster.h"
 #include "gossip/node/app_events.h"
 #include "gossip/node/node_watch.h"
 #include "gossip/node/state/state_publisher.h"
@@ -25,7 +27,7 @@
 
 namespace sotto::testing {
 
-class SimMember final : public Cluster {
+class SimMember final : public CallingCluster {
  public:
   struct Host {
     std::function<std::shared_ptr<const NodeView>()> view;
@@ -51,6 +53,8 @@ class SimMember final : public Cluster {
                          std::chrono::milliseconds timeout,
                          std::function<void(absl::Status)> done) override;
   std::unique_ptr<Subscription> WatchMessages(MessageCallback callback) override;
+  void After(std::chrono::milliseconds delay, std::function<void()> callback,
+             std::stop_token stop) override;
   Topics& topics() override { return *topics_; }
   Leases& leases() override { return *leases_; }
 

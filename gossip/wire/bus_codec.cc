@@ -65,8 +65,21 @@ struct HeaderEncoder {
     return {};
   }
   std::string_view operator()(const Message& message) const {
-    out->set_message_id(message.id);
+    if (!message.is_call()) {
+      out->set_message_id(message.id);
+      return *message.payload;
+    }
+    wire::BusCall* header = out->mutable_call();
+    header->set_id(message.id);
+    header->set_name(message.call);
+    // Rounded up, because the receiver must not give up before the caller does.
+    const Duration timeout = message.timeout + Duration::Millis(1) - Duration::Nanos(1);
+    header->set_timeout_ms(static_cast<uint32_t>(timeout.millis()));
     return *message.payload;
+  }
+  std::string_view operator()(const Settled& settled) const {
+    out->mutable_settled()->mutable_ids()->Add(settled.ids.begin(), settled.ids.end());
+    return {};
   }
   std::string_view operator()(const Ack& ack) const {
     out->mutable_ack()->set_next(ack.next);
@@ -80,7 +93,8 @@ struct HeaderEncoder {
   std::string_view operator()(const Receipt& receipt) const {
     out->mutable_receipt()->set_id(receipt.id);
     out->mutable_receipt()->set_verdict(static_cast<uint32_t>(receipt.outcome));
-    return {};
+    out->mutable_receipt()->set_error_kind(receipt.error_kind);
+    return receipt.data ? std::string_view(*receipt.data) : std::string_view();
   }
 };
 
@@ -143,6 +157,28 @@ absl::Status AddInterest(const wire::BusInterest& in, std::vector<Frame>* out) {
   return absl::OkStatus();
 }
 
+absl::Status AddCall(const wire::BusCall& in, std::string_view data, std::vector<Frame>* out) {
+  const Duration timeout = Duration::Millis(in.timeout_ms());
+  if (in.id() > kNumberMax || !IsValidTopic(in.name()) || timeout > kCallTimeoutMax) {
+    return BadFrame("a call with an invalid id, name or timeout");
+  }
+  out->emplace_back(
+      Message{in.id(), std::make_shared<const std::string>(data), in.name(), timeout});
+  return absl::OkStatus();
+}
+
+absl::Status AddReceipt(const wire::BusReceipt& in, std::string_view data,
+                        std::vector<Frame>* out) {
+  if (in.verdict() < std::to_underlying(Outcome::kDelivered) ||
+      in.verdict() > std::to_underlying(Outcome::kReplyDropped) || in.error_kind() > UINT8_MAX) {
+    return BadFrame("a receipt with an invalid verdict");
+  }
+  out->emplace_back(Receipt{in.id(), static_cast<Outcome>(in.verdict()),
+                            data.empty() ? nullptr : std::make_shared<const std::string>(data),
+                            static_cast<uint8_t>(in.error_kind())});
+  return absl::OkStatus();
+}
+
 absl::Status AddFrame(std::string_view header, std::string_view data, std::vector<Frame>* out) {
   wire::BusFrame in;
   if (!in.ParseFromArray(header.data(), static_cast<int>(header.size()))) {
@@ -162,11 +198,11 @@ absl::Status AddFrame(std::string_view header, std::string_view data, std::vecto
                             in.ack().has_room()});
       break;
     case wire::BusFrame::kReceipt:
-      if (in.receipt().verdict() < static_cast<uint32_t>(Outcome::kDelivered) ||
-          in.receipt().verdict() > static_cast<uint32_t>(Outcome::kFailed)) {
-        return BadFrame("a receipt with an invalid verdict");
-      }
-      out->emplace_back(Receipt{in.receipt().id(), static_cast<Outcome>(in.receipt().verdict())});
+      return AddReceipt(in.receipt(), data, out);
+    case wire::BusFrame::kCall:
+      return AddCall(in.call(), data, out);
+    case wire::BusFrame::kSettled:
+      out->emplace_back(Settled{{in.settled().ids().begin(), in.settled().ids().end()}});
       break;
     case wire::BusFrame::KIND_NOT_SET:
       break;

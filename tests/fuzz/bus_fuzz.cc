@@ -1,7 +1,9 @@
 // Decodes the bytes of a bus stream, checks that the frames survive a round trip, and feeds them to
-// a machine that subscribes, publishes and sends.
+// a machine that subscribes, publishes, sends, calls and serves.
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -43,24 +45,32 @@ void Feed(const std::vector<Frame>& frames) {
   if (frames.size() % 2 == 0) peer.may_use_topic = [](auto topic) { return topic != "r/2"; };
   const std::string_view payload = "payload";
   Instant now;
-  Machine machine({.queue_bytes = 1'024, .batch_bytes = 16, .write_bytes = 512});
+  Machine machine({.queue_bytes = 1'024, .batch_bytes = 16, .write_bytes = 512, .reply_bytes = 16});
+  const auto data = std::make_shared<const std::string>(payload);
   machine.SetJoinState(JoinState::kSearching);
   machine.SetJoinState(JoinState::kJoined);
   machine.SetMembers({peer});
   for (const char* pattern : {"t", "t*", "r/*", "r/1"}) machine.Subscribe(pattern);
   const StreamId inbound = machine.Accept(peer.name, peer.boot_id, 1).value().stream;
   StreamId outbound = 0;
+  std::set<uint64_t> open;
   for (const Frame& frame : frames) {
     machine.At(now += Duration::Millis(100));
     for (const char* topic : {"t", "r/1", "r/2"}) machine.Publish(topic, {&payload, 1});
-    machine.Send(peer, "message", now + Duration::Seconds(1));
+    for (const char* call : {"", "call"}) {
+      open.insert(machine.Send(peer, {.payload = data, .call = call}, now + Duration::Seconds(1)));
+    }
     machine.Step();
     for (const Action& action : machine.TakeActions()) {
       if (const auto* dial = std::get_if<DialStream>(&action)) {
         outbound = dial->stream;
         machine.OnOpened(outbound, 1);
       } else if (const auto* message = std::get_if<DeliverMessage>(&action)) {
-        machine.FinishMessage(message->ticket, Outcome::kDelivered);
+        const Ticket& ticket = message->ticket;
+        if (ticket.is_call) machine.FinishMessage(ticket, {.outcome = Outcome::kDeferred});
+        if (ticket.id % 4 != 0) machine.FinishMessage(ticket, {0, Outcome::kDelivered, data});
+      } else if (const auto* finished = std::get_if<SendFinished>(&action)) {
+        SOTTO_CHECK(open.erase(finished->receipt.id) == 1);
       } else if (const auto* delivered = std::get_if<DeliverTopic>(&action)) {
         CheckDelivery(peer, *delivered);
       }

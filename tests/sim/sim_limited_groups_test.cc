@@ -86,7 +86,7 @@ constexpr bool kHasStreamDecision =
     // They only read, acknowledge or carry certificates.
     kIsOneOfKinds<T, SyncRequest, SyncEqual, SyncDone, WantCertificates, CertificateBundle,
                   StreamPing, StreamAck, StreamBusy, WantStatement, EventIds, BusOpen, bus::Ack,
-                  bus::Receipt> ||
+                  bus::Receipt, bus::Settled> ||
     // The key protocol has no limits.
     kIsOneOfKinds<T, KeyHistoryMessage>;
 template <typename... Kinds>

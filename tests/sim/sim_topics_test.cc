@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -773,6 +774,45 @@ TEST_F(SimTopicsTest, APublisherWithManyTopicsStillReportsALateSubscription) {
   Lines lines = Read(*subscription);
   std::erase(lines, "ready");
   EXPECT_EQ(Lines{"n0:late_subscription"}, lines);
+}
+
+TEST_F(SimTopicsTest, FlushFailsOnceAfterASubscriberDiedWithUnacknowledgedMessages) {
+  const auto subscription = Subscribe(1);
+  cluster_.Partition({{0, 2}, {1}});
+  ASSERT_TRUE(Publish(0, "lost").ok());
+  EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(cluster_.topics(0).Flush(0ms)));
+  cluster_.RunFor(cluster_.DetectionBound());
+  EXPECT_EQ("MESSAGE_UNCONFIRMED", ErrorCode(cluster_.topics(0).Flush(0ms)));
+  ASSERT_TRUE(Publish(0, "to a dead member").ok());
+  EXPECT_EQ(absl::OkStatus(), cluster_.topics(0).Flush(0ms));
+}
+
+TEST_F(SimTopicsTest, FlushIgnoresALeaveARestartAndADeathWithoutALoss) {
+  const std::vector<std::function<void()>> ends = {[&] { cluster_.Leave(1); },
+                                                   [&] { cluster_.Restart(1); },
+                                                   [&] {
+                                                     cluster_.RunFor(1s);
+                                                     cluster_.Crash(1);
+                                                   }};
+  for (const auto& end : ends) {
+    cluster_.Restart(1);
+    cluster_.RunFor(10s);
+    const auto subscription = Subscribe(1);
+    ASSERT_TRUE(Publish(0, "x").ok());
+    end();
+    cluster_.RunFor(cluster_.DetectionBound());
+    EXPECT_EQ(absl::OkStatus(), cluster_.topics(0).Flush(0ms));
+  }
+}
+
+TEST_F(SimTopicsTest, AProgramCanGiveItsSubscribersAGap) {
+  const auto subscription = Subscribe(1);
+  cluster_.cluster(0).topics().ReportLoss("t");
+  cluster_.RunFor(100ms);
+  EXPECT_EQ(Lines{"n0:late_subscription"}, Read(*subscription));
+  const TopicStats stats = cluster_.topics(1).Stats();
+  EXPECT_EQ(stats.gaps, 1U);
+  EXPECT_EQ(stats.gaps_by_reason[std::to_underlying(GapReason::kLateSubscription)], 1U);
 }
 
 }  // namespace

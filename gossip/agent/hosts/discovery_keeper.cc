@@ -320,7 +320,10 @@ absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadReplicaRows(const
   std::erase_if(unmet_rows_, [&](const DiscoveryRow& row) { return live.contains(row.id); });
   UnmetReplicas::Verdict verdict =
       unmet_.Update(unmet_rows_, Clock::now().time_since_epoch() / milliseconds(1), UnixMillis());
-  NodeInternals(*node_).ExpectMembersFor(milliseconds(verdict.running_for_ms));
+  // A live member is running too. If it is cut off, the next read follows its row.
+  const milliseconds of_live = options_.interval * UnmetReplicas::kRunningIntervals;
+  NodeInternals(*node_).ExpectMembersFor(IsAlone(view) ? milliseconds(verdict.running_for_ms)
+                                                       : of_live);
   dialed_ids_.clear();
   for (const DiscoveryRow& row : verdict.to_dial) dialed_ids_.push_back(row.id);
   const std::lock_guard lock(mutex_);

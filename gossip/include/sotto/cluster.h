@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -35,9 +36,64 @@
 
 namespace sotto {
 
+// A request that a handler of Cluster::Serve has received. Copies refer to the same call.
+// Keep one to reply later. If the last is destroyed without a reply, the caller gets an error.
+class Call {
+ public:
+  // What a Call refers to. Implement it to test a handler without a cluster.
+  class Source {
+   public:
+    virtual ~Source() = default;
+    virtual const std::string& member() const = 0;
+    virtual bool is_limited() const = 0;
+    virtual const std::string& payload() const = 0;
+    virtual void Reply(absl::StatusOr<std::string> reply) = 0;
+  };
+
+  explicit Call(std::shared_ptr<Source> source) : source_(std::move(source)) {}
+
+  // The caller's name, as its certificate has it, and whether its group is limited.
+  const std::string& member() const { return source_->member(); }
+  bool is_limited() const { return source_->is_limited(); }
+  const std::string& payload() const { return source_->payload(); }
+  // Sends up to 1 MiB, or an error's kind and message. Any thread may call it, and it never waits.
+  // Only the first reply counts. It does nothing after the call has timed out or the node stopped.
+  void Reply(absl::StatusOr<std::string> reply) const { source_->Reply(std::move(reply)); }
+
+ private:
+  std::shared_ptr<Source> source_;
+};
+
+// The result of a call to one member.
+struct MemberReply {
+  // Whether the member's handler has run. A call is always safe to repeat after kNo.
+  enum class Ran : uint8_t { kNo, kMaybe, kYes };
+
+  std::string member{};
+  bool is_limited = false;  // the member's group is limited, so it deserves less trust
+  Ran ran = Ran::kNo;
+  // kNo: MESSAGE_REFUSED (the member does not serve the name), NOT_PERMITTED, MEMBER_UNKNOWN,
+  //   MEMBER_UNREACHABLE, MEMBER_BUSY, MESSAGES_EXHAUSTED, MESSAGE_TOO_LARGE, CALL_INVALID,
+  //   MUST_NOT_BLOCK, NODE_NOT_READY, EVICTED, NAME_CONFLICT.
+  // kNo or kMaybe: MESSAGE_TIMEOUT. kMaybe: MESSAGE_UNCONFIRMED (it died, left or restarted).
+  // kYes: the reply, or MESSAGE_FAILED. That has the kind and the message of the handler's error,
+  //   or says that the handler threw or dropped the call, or that its node dropped the reply.
+  absl::StatusOr<std::string> payload{};
+};
+
+struct ServeOptions {
+  // A reply can reveal data, so a caller in a limited group is refused unless this is set. Its
+  // rule must also have `message:MEMBER`.
+  bool admits_limited = false;
+};
+
+// A mock need not implement calls and timers. Its calls then fail, and its timers never run.
 class Cluster {
  public:
   using MessageCallback = std::function<void(const ReceivedMessage&)>;
+  using CallHandler = std::function<void(sotto::Call)>;
+  using ReplyCallback = std::function<void(MemberReply)>;
+  using RepliesCallback = std::function<void(std::vector<MemberReply>)>;
 
   // Destroy it to unsubscribe. No callback follows. The destructor waits for a running callback,
   // unless it is called from that one.
@@ -128,14 +184,78 @@ class Cluster {
   // every subscription, oldest first. If there is no receiver, the sender gets MESSAGE_REFUSED.
   [[nodiscard]] virtual std::unique_ptr<Subscription> WatchMessages(MessageCallback callback) = 0;
 
+  // ---- calls ------------------------------------------------------------------------------------
+  // Runs `handler` as a callback for each call of `name`, at most once for a call. A name has 1 to
+  // 128 characters of [A-Za-z0-9._:/-], and starts with a letter or a digit.
+  // CALL_INVALID: the name is malformed or already served, or the handler is null.
+  [[nodiscard]] virtual absl::StatusOr<std::unique_ptr<Subscription>> Serve(
+      std::string_view name, CallHandler handler, ServeOptions options = {});
+  // Sends up to 1 MiB to the handler of `name` on one member, which may be this one.
+  // `done` runs once, unless it is null or this member stops first. It gets the reply or the error:
+  // at the latest after `timeout`, or as soon as the member dies, leaves or restarts.
+  // The longest timeout is 10 minutes. At most 1,024 calls can be open for one member. Requests
+  // share the byte limits of SendAsync, and Leave waits for calls as it does for those messages.
+  // A request on `stop` cancels the call, although its handler may still run. It waits for a
+  // running `done`, unless it comes from that one, and no `done` follows.
+  virtual void Call(std::string_view member, std::string_view name, std::string payload,
+                    std::chrono::milliseconds timeout, ReplyCallback done,
+                    std::stop_token stop = {});
+  // Calls every alive or suspect member, including this one. `done` gets one result for each,
+  // sorted by name.
+  virtual void CallAll(std::string_view name, std::string payload,
+                       std::chrono::milliseconds timeout, RepliesCallback done,
+                       std::stop_token stop = {});
+  // Both block until they have the results. In a callback or a SimCluster, that could deadlock, so
+  // each result is MUST_NOT_BLOCK there.
+  virtual MemberReply CallAndWait(std::string_view member, std::string_view name,
+                                  std::string payload, std::chrono::milliseconds timeout);
+  virtual std::vector<MemberReply> CallAllAndWait(std::string_view name, std::string payload,
+                                                  std::chrono::milliseconds timeout);
+
+  // ---- timers -----------------------------------------------------------------------------------
+  // Runs `callback` once after `delay`. To repeat it, start the next timer in the callback.
+  // `stop` cancels it as it cancels a call. A SimCluster uses virtual time.
+  virtual void After(std::chrono::milliseconds delay, std::function<void()> callback,
+                     std::stop_token stop = {});
+
   // ---- topics and locks -------------------------------------------------------------------------
   // Both references are valid for as long as this object.
 
   // Publish and subscribe (topics.h). A subscriber gets each message in order, or a gap notice.
   virtual Topics& topics() = 0;
-  // Locks with fencing tokens (leases.h). A lock needs a majority of the voters.
+  // Locks with fencing tokens (leases.h). Voters or the database grant them.
   virtual Leases& leases() = 0;
 };
+
+inline absl::StatusOr<std::unique_ptr<Cluster::Subscription>> Cluster::Serve(std::string_view,
+                                                                             CallHandler,
+                                                                             ServeOptions) {
+  return absl::UnimplementedError("this Cluster has no calls");
+}
+
+inline void Cluster::Call(std::string_view member, std::string_view name, std::string payload,
+                          std::chrono::milliseconds timeout, ReplyCallback done, std::stop_token) {
+  if (done) done(CallAndWait(member, name, std::move(payload), timeout));
+}
+
+inline void Cluster::CallAll(std::string_view name, std::string payload,
+                             std::chrono::milliseconds timeout, RepliesCallback done,
+                             std::stop_token) {
+  if (done) done(CallAllAndWait(name, std::move(payload), timeout));
+}
+
+inline MemberReply Cluster::CallAndWait(std::string_view member, std::string_view, std::string,
+                                        std::chrono::milliseconds) {
+  return {.member = std::string(member),
+          .payload = absl::UnimplementedError("this Cluster has no calls")};
+}
+
+inline std::vector<MemberReply> Cluster::CallAllAndWait(std::string_view name, std::string payload,
+                                                        std::chrono::milliseconds timeout) {
+  return {CallAndWait(this->name(), name, std::move(payload), timeout)};
+}
+
+inline void Cluster::After(std::chrono::milliseconds, std::function<void()>, std::stop_token) {}
 
 }  // namespace sotto
 

@@ -82,6 +82,19 @@ struct MemberInfo {
   // The IP address at which this node has last reached the member, with port 0. It is set only in
   // a NodeView.
   std::optional<Endpoint> reached_at;
+
+  // The value of one of the member's tags. It is valid for as long as `claims`.
+  std::optional<std::string_view> tag(std::string_view key) const {
+    for (const Tag& one : claims->tags) {
+      if (one.key == key) return one.value;
+    }
+    return std::nullopt;
+  }
+  // The gossip address that the member prefers. It is unknown until the member has announced it.
+  std::optional<Endpoint> address() const {
+    if (claims->addresses.empty()) return std::nullopt;
+    return claims->addresses.front();
+  }
 };
 
 // A hint, not an election: the lowest name that is alive or suspect; empty if there is none. Nodes

@@ -18,8 +18,8 @@
 // waits for a callback or a `persist_boot` that runs, unless it is called from that callback. With
 // an io_context of the embedder's, destroy the node before the io_context.
 // In a forked child, calls fail with NODE_NOT_READY or return no data, and destructors do nothing.
-// Errors: statuses with codes; nothing throws. What a callback throws is caught and counted. No
-// globals, no signal handlers, no output of its own.
+// Errors: statuses with codes; nothing throws. What a callback throws is caught, logged and counted.
+// No globals, no signal handlers, no output of its own.
 #ifndef SOTTO_GOSSIP_INCLUDE_SOTTO_NODE_H_
 #define SOTTO_GOSSIP_INCLUDE_SOTTO_NODE_H_
 
@@ -27,6 +27,7 @@
 #error "sotto needs C++20: -std=c++20"
 #endif
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdint>
@@ -180,6 +181,13 @@ struct NodeStats {
   uint64_t coordinates_rejected = 0;  // of others, and round trips that cannot be
   uint64_t callback_exceptions = 0;   // thrown by the application's callbacks
   ProtocolCounters protocol;
+  uint64_t messages_failed = 0;  // queued for others, and not confirmed
+  // Calls of this node, for each member that was asked. `calls_open` is the current number.
+  uint64_t calls_answered = 0, calls_failed = 0, calls_open = 0;
+  uint64_t calls_received = 0, calls_refused = 0;  // passed to a handler, or not
+  // From 100 us to 13 s. Up to 64 items of one topic subscription count as one callback.
+  TimeHistogram<100'000, 18> callback_times{};
+  Duration callback_running_for{};  // zero if no callback is running now
 };
 
 // What became of one contact since this node's start.
@@ -226,6 +234,12 @@ struct NodeView {
   int64_t clock_skew_s = 0;
   // `standing.minority` is set only because of hosts that an agent remembers from before its start.
   bool is_minority_from_roster = false;
+
+  // The member with this name in any state, or null. It is valid for as long as the view.
+  const MemberInfo* Find(std::string_view name) const {
+    const auto member = std::ranges::lower_bound(members, name, {}, &MemberInfo::name);
+    return member != members.end() && member->name == name ? &*member : nullptr;
+  }
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.
@@ -419,8 +433,8 @@ class Node {
   // Says something to one member, over TLS, and waits until its application has taken it. Payload
   // up to 1 MiB; those to one member arrive in order. At most once, also across a
   // reconnect. Begun only: OK if the message was queued; use SendAsync() to learn the outcome.
-  // Takes 30 s at most, whatever `timeout`. It stops waiting if its callback blocks an incoming
-  // message: on_message gets OK (queued), and other callbacks MESSAGE_UNCONFIRMED after 250 ms.
+  // Takes 30 s at most, whatever `timeout`. In a callback, it returns MESSAGE_UNCONFIRMED if that
+  // callback still blocks an incoming message or call after 250 ms.
   //   surely not delivered: MEMBER_UNKNOWN, MEMBER_IS_SELF, MESSAGE_TOO_LARGE, MEMBER_UNREACHABLE,
   //     MEMBER_BUSY, MESSAGE_REFUSED (it has no on_message), MESSAGES_EXHAUSTED (too many wait
   //     here)

@@ -75,6 +75,7 @@ inline constexpr uint64_t kCapabilityEndedProcesses = 256;
 inline constexpr uint64_t kCapabilityClockTokens = 512;
 // The member acknowledges a user event that its sender delivers directly.
 inline constexpr uint64_t kCapabilityDirectEvents = 1'024;
+inline constexpr uint64_t kCapabilityCalls = 2'048;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {

@@ -54,9 +54,9 @@ struct ChaosOptions {
   bool pauses = true;
   // The process ends first, so the object's destructor cannot release a lock.
   bool crashes = true;
-  // The object is destroyed first, as in a clean shutdown. A callback of Query or SendAsync can
-  // still run afterwards, so it must not use a plain pointer to the object. The process ends
-  // after 2 s, so a member that missed the leave sees a crash.
+  // The object is destroyed first, as in a clean shutdown. A callback of Query, SendAsync or an
+  // uncancelled call can still run, so it must not use a plain pointer to the object. The process
+  // ends after 2 s, so a member that missed the leave sees a crash.
   bool leaves = true;
   bool restarts = true;  // a crash with an immediate start
   bool connection_resets = true;

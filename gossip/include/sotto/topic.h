@@ -34,6 +34,7 @@ enum class GapReason : uint8_t {
   kNotMember,          // this node has left, was evicted or lost its name; nothing more comes
   kSenderTooOld,       // no longer reported; programs may still name it
 };
+inline constexpr size_t kGapReasons = static_cast<size_t>(GapReason::kSenderTooOld) + 1;
 
 // The name in snake case, such as "sender_gone".
 std::string_view ToString(GapReason reason);

@@ -17,6 +17,7 @@
 #ifndef SOTTO_GOSSIP_INCLUDE_SOTTO_TOPICS_H_
 #define SOTTO_GOSSIP_INCLUDE_SOTTO_TOPICS_H_
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -88,11 +89,12 @@ class TopicSubscription {
 
 // Counted since the node started.
 struct TopicStats {
-  uint64_t published = 0;      // messages that Publish() accepted
-  uint64_t received = 0;       // messages from other members
-  uint64_t gaps = 0;           // gap notices, over all subscriptions
-  uint64_t queued_bytes = 0;   // now: published, and not acknowledged yet
-  uint64_t subscriptions = 0;  // now
+  uint64_t published = 0;                              // messages that Publish() accepted
+  uint64_t received = 0;                               // messages from other members
+  uint64_t gaps = 0;                                   // gap notices, over all subscriptions
+  uint64_t queued_bytes = 0;                           // now: published, and not acknowledged yet
+  uint64_t subscriptions = 0;                          // now
+  std::array<uint64_t, kGapReasons> gaps_by_reason{};  // by GapReason
 };
 
 // INVALID_ARGUMENT TOPIC_INVALID unless IsValidTopic(topic).
@@ -122,8 +124,11 @@ class Topics {
   virtual void WhenRoom(std::string_view topic, std::function<void()> callback) = 0;
   // Waits until each living subscribing member has acknowledged what was published before the
   // call, as messages or as a gap. A node that has just started first waits to learn who
-  // subscribes. A replica that has met nobody waits while the database lists a running node.
-  // DEADLINE_EXCEEDED MESSAGE_TIMEOUT; UNAVAILABLE EVICTED, NAME_CONFLICT.
+  // subscribes. A replica that has published while it reached nobody waits while the database lists
+  // another running node.
+  //   UNAVAILABLE MESSAGE_UNCONFIRMED, once: since the previous Flush(), a subscriber was declared
+  //     dead before it had acknowledged all messages
+  //   DEADLINE_EXCEEDED MESSAGE_TIMEOUT; UNAVAILABLE EVICTED, NAME_CONFLICT
   virtual absl::Status Flush(std::chrono::milliseconds timeout) = 0;
 
   // With a null `callback`, read the items with Take(). Otherwise `callback` gets each item as a
@@ -150,6 +155,11 @@ class Topics {
   // Leave()'s short last wait. Do not expect a gap from a Publish() after the leave has ended,
   // because nothing waits for it to reach the subscribers.
   virtual void Finish() {}
+  // Gives the subscribers of `topic` a gap in place of a change that this process could not
+  // publish. An empty topic stands for all. It needs no room in a queue, and never waits.
+  // The gap has GapReason::kLateSubscription. Like a message, it cancels an earlier Finish(), and
+  // Flush() and Leave() wait for it.
+  virtual void ReportLoss(std::string_view /*topic*/) {}
 };
 
 }  // namespace sotto

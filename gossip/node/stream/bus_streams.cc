@@ -256,13 +256,15 @@ void BusStreams::Deliver(const bus::DeliverMessage& message) {
       is_accepted ? inbox_.Admit(message.from, message.payload->size()) : nullptr;
   if (!place) {
     ++context_.stats().messages_refused;
-    return driver_->FinishMessage(message.ticket,
-                                  is_accepted ? bus::Outcome::kBusy : bus::Outcome::kRefused);
+    return driver_->FinishMessage(
+        message.ticket, {.outcome = is_accepted ? bus::Outcome::kBusy : bus::Outcome::kRefused});
   }
   ++context_.stats().messages_received;
   inbox_.Post({message.from, *message.payload}, std::move(place),
               [weak = std::weak_ptr(driver_), ticket = message.ticket](bus::Outcome outcome) {
-                if (const auto driver = weak.lock()) driver->FinishMessage(ticket, outcome);
+                if (const auto driver = weak.lock()) {
+                  driver->FinishMessage(ticket, {.outcome = outcome});
+                }
               });
 }
 

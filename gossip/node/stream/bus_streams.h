@@ -67,6 +67,7 @@ class BusStreams final : private BusHost {
   bool CanWrite(bus::StreamId id) override;
   void Write(bus::StreamId id, std::span<const bus::Frame> frames) override;
   void Deliver(const bus::DeliverMessage& message) override;
+  void Deliver(std::shared_ptr<IncomingCall> call) override { inbox_.Post(std::move(call)); }
   std::optional<MemberGroup> GroupOfDialer(const BootId& boot_id) override;
 
   boost::asio::awaitable<absl::Status> Connect(SessionPartsRef parts, bus::DialStream dial);

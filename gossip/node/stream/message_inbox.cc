@@ -1,9 +1,11 @@
 #include "gossip/node/stream/message_inbox.h"
 
+#include <algorithm>
 #include <map>
 #include <mutex>
 #include <utility>
 
+#include "gossip/base/clock.h"
 #include "gossip/node/after_turn.h"
 
 namespace sotto {
@@ -29,12 +31,10 @@ MessageInbox::MessageInbox(std::shared_ptr<CallbackRunner> runner, Callback call
       counts_(std::make_shared<Counts>()) {}
 
 bool MessageInbox::HasWaiting() const {
-  const size_t own = InCallback() ? 1 : 0;
+  const size_t own = runner_->InCallback(receivers_.get()) ? 1 : 0;
   const std::lock_guard lock(counts_->mutex);
   return counts_->all.waiting > own;
 }
-
-bool MessageInbox::InCallback() const { return runner_->InCallback(receivers_.get()); }
 
 MessageInbox::Place MessageInbox::Admit(const std::string& from, size_t bytes) {
   const std::lock_guard lock(counts_->mutex);
@@ -73,6 +73,19 @@ void MessageInbox::Post(ReceivedMessage message, Place place,
   // `done` takes the node lock.
   AfterTurn::Run(
       [runner = runner_, call = std::move(call)]() mutable { runner->Post(std::move(call)); });
+}
+
+void MessageInbox::Post(std::shared_ptr<IncomingCall> call) {
+  Place place = Admit(call->member(), call->payload().size());
+  if (!place) return;
+  const Instant expiry = std::min(call->deadline(), SteadyNow() + kCallbackTimeout);
+  auto run = [runner = runner_, call = std::move(call), place = std::move(place),
+              expiry]() mutable {
+    place = nullptr;  // the reply frees the caller's window, and can precede the handler's return
+    if (SteadyNow() < expiry) IncomingCall::Run(std::move(call), *runner);
+  };
+  AfterTurn::Run(
+      [runner = runner_, run = std::move(run)]() mutable { runner->Post(std::move(run)); });
 }
 
 }  // namespace sotto

@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 
+#include "gossip/bus/incoming_call.h"
 #include "gossip/bus/message_receivers.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/protocol/bus/frames.h"
@@ -38,14 +39,15 @@ class MessageInbox {
 
   bool is_open() const { return !receivers_->empty(); }
   const std::shared_ptr<MessageReceivers>& receivers() const { return receivers_; }
-  // Whether a message waits, besides one that this thread is handling. Both run on any thread.
+  // Whether a message or call waits, besides one that this thread is handling. It runs on any thread.
   bool HasWaiting() const;
-  bool InCallback() const;
   // Null: there is no room.
   Place Admit(const std::string& from, size_t bytes);
   // Hands the message to the application. `done` runs on the callback's thread, after the place is
   // free again.
   void Post(ReceivedMessage message, Place place, std::function<void(bus::Outcome)> done);
+  // Takes a place for the call, and hands it to its handler. See BusHost::Deliver.
+  void Post(std::shared_ptr<IncomingCall> call);
 
  private:
   struct Counts;

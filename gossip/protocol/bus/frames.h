@@ -1,7 +1,8 @@
 // What two nodes exchange on a bus stream, and the limits of that exchange
 // (docs/internals/protocol.md).
 //
-// The node that dials sends Batch, Interest and Message. The other node sends Ack and Receipt.
+// The node that dials sends Batch, Interest, Message and Settled. The other node sends Ack and
+// Receipt.
 // Ownership: values; payloads are shared and immutable. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_BUS_FRAMES_H_
 #define SOTTO_GOSSIP_PROTOCOL_BUS_FRAMES_H_
@@ -22,7 +23,7 @@
 namespace sotto::bus {
 
 inline constexpr size_t kBatchMessagesMax = 4'096;
-// The unconfirmed messages of Send() that may be on one stream.
+// The unconfirmed messages and calls that may be on one stream.
 inline constexpr size_t kWindowMessages = 32;
 inline constexpr size_t kWindowBytes = size_t{2} << 20;
 // The messages of Send() that may wait for one member. Totals are for all members together.
@@ -30,6 +31,11 @@ inline constexpr size_t kSendMessagesMax = 256;
 inline constexpr size_t kSendBytesMax = size_t{16} << 20;
 inline constexpr size_t kSendMessagesTotalMax = 16 * kSendMessagesMax;
 inline constexpr size_t kSendBytesTotalMax = 4 * kSendBytesMax;
+// The calls that may be open for one member. Their requests count in the byte limits above.
+inline constexpr size_t kOpenCallsMax = 1'024;
+// The calls of one member that a node remembers. A caller settles its calls late and in groups.
+inline constexpr size_t kKeptCallsMax = 4 * kOpenCallsMax;
+inline constexpr Duration kCallTimeoutMax = Duration::Minutes(10);
 
 // Consecutive messages. A batch without messages only advances the sequence.
 struct Batch {
@@ -86,10 +92,19 @@ struct Interest {
   std::set<std::string> removed{};
 };
 
-// A message of Send().
+// A message of Send(), or the request of a call.
 struct Message {
   uint64_t id = 0;  // rises
   std::shared_ptr<const std::string> payload{};
+  std::string call{};  // the name that the receiver serves; empty for Send()
+  Duration timeout{};  // of a call: how much longer the caller waits
+
+  bool is_call() const { return !call.empty(); }
+};
+
+// The caller needs no further receipt for these calls.
+struct Settled {
+  std::vector<uint64_t> ids{};
 };
 
 struct Ack {
@@ -99,13 +114,17 @@ struct Ack {
   bool has_room = false;    // for this stream while it is idle
 };
 
-// The result of a Message. The values up to kFailed are sent in a Receipt.
+// The result of a Message. The values up to kReplyDropped are sent in a Receipt.
 enum class Outcome : uint8_t {
   kDelivered = 2,
   kRefused = 3,
   kBusy = 4,
   kFailed = 5,
-  kUnreachable,  // never written
+  // These three are only for calls.
+  kDeferred = 6,      // the handler has returned, and a second receipt follows
+  kForbidden = 7,     // the caller is limited
+  kReplyDropped = 8,  // the handler has replied, but its node had no room for the reply
+  kUnreachable,       // never written
   kUnconfirmed,
   kExpiredInQueue,
   kExpiredInFlight,
@@ -114,9 +133,14 @@ enum class Outcome : uint8_t {
 struct Receipt {
   uint64_t id = 0;
   Outcome outcome = Outcome::kRefused;
+  // Of a call: the reply, or with kFailed the text of the error. Null stands for an empty one.
+  std::shared_ptr<const std::string> data{};
+  uint8_t error_kind = 0;  // of a call with kFailed: an absl::StatusCode
+
+  size_t bytes() const { return data ? data->size() : 0; }
 };
 
-using Frame = std::variant<BatchRef, Interest, Message, Ack, Receipt>;
+using Frame = std::variant<BatchRef, Interest, Message, Settled, Ack, Receipt>;
 
 }  // namespace sotto::bus
 

@@ -31,7 +31,6 @@ constexpr Duration kInboundTimeout = Duration::Seconds(30);
 constexpr Duration kInUseHeartbeatEvery = kInboundTimeout / 2;
 // One Ack covers the batches of this period, which saves a write and a wake-up for each.
 constexpr Duration kAckDelay = Duration::Millis(10);
-constexpr size_t kOutcomesKept = 8 * kWindowMessages;
 
 // The batch without the messages of topics that the peer may not use.
 BatchRef PermittedPart(const Peer& peer, BatchRef batch) {
@@ -65,7 +64,7 @@ Peer& Machine::AddPeer(const std::string& name, const BootId& boot_id) {
 void Machine::RemovePeer(Peer& peer) {
   EndStream(peer, peer.out.stream.id);
   EndStream(peer, peer.in.stream.id);
-  Finish(peer, peer.out.sends.FailAll(), "the member or this node has restarted");
+  Finish(peer.name, peer.out.sends.FailAll(), "the member or this node has restarted");
   if (peer.must_see_session || !peer.in.interest.topics.empty()) {
     has_forgotten_subscribers_ |= removed_subscribers_.size() == kRemovedSubscribersKept;
     if (!has_forgotten_subscribers_) removed_subscribers_.insert(peer.boot_id);
@@ -89,8 +88,13 @@ void Machine::SetStatus(Peer& peer, Peer::Status status) {
   peer.gone_at = now_;
   if (!peer.has_left || !peer.in.has_ended) ReportGap(peer, GapReason::kSenderGone);
   EndStream(peer, peer.out.stream.id);
+  if (!peer.has_left) NoteLostSubscriber(peer);
   if (!peer.out.log.empty()) peer.out.log.Skip(now_);
-  Finish(peer, peer.out.sends.FailAll(), "the member is not alive");
+  Finish(peer.name, peer.out.sends.FailAll(), "the member is not alive");
+}
+
+void Machine::NoteLostSubscriber(const Peer& peer) {
+  if (peer.out.log.HasMessages()) lost_subscribers_ = {lost_subscribers_.count + 1, peer.name};
 }
 
 // A subscriber can learn of a wider rule first. It then needs a gap for the withheld messages.
@@ -134,6 +138,9 @@ void Machine::SetMembers(const std::vector<Member>& members) {
     has_reconnected |= member.is_living && (was_alone || peer.status == Peer::kGone);
     SetStatus(peer, member.is_living ? Peer::kLiving : Peer::kGone);
   }
+  const bool has_living = std::ranges::any_of(members, &Member::is_living);
+  has_only_dead_peers_ = !has_living && !std::ranges::all_of(members, &Member::has_left);
+  has_published_alone_ &= !has_living;
   // Behind a partition, a member that this node never saw may have published and left.
   if (has_reconnected && !subscriptions_.empty()) {
     actions_.emplace_back(
@@ -156,7 +163,7 @@ bool Machine::NoteSession(Peer& peer, uint64_t session) {
   // The peer cannot recognise a duplicate any more, so nothing may be repeated.
   if (peer.out.stream.is_open) EndStream(peer, peer.out.stream.id);
   if (!peer.out.log.empty()) peer.out.log.Skip(now_);
-  Finish(peer, peer.out.sends.FailWritten(), "the member has reset the connection");
+  Finish(peer.name, peer.out.sends.FailWritten(), "the member has reset the connection");
   peer.out.interest_acknowledged = 0;
   EndStream(peer, peer.in.stream.id);
   publisher_.Forget(peer);
@@ -321,6 +328,7 @@ const std::string* Machine::FindBlocker(std::string_view topic) const {
 }
 
 void Machine::Publish(std::string_view topic, std::span<const std::string_view> payloads) {
+  has_published_alone_ |= has_only_dead_peers_;
   if (start_.OnPublish(now_, topic, payloads)) {
     for (auto& [boot_id, peer] : peers_) Activate(peer);
   }
@@ -427,73 +435,6 @@ std::vector<std::string> Machine::UnreachableMembers() const {
   return names;
 }
 
-// ---- messages -----------------------------------------------------------------------------------
-
-uint64_t Machine::Send(const Member& to, std::string payload, Instant deadline) {
-  size_t messages = 0;
-  size_t bytes = payload.size();
-  for (const auto& [session, peer] : active_) {
-    messages += peer->out.sends.size();
-    bytes += peer->out.sends.bytes();
-  }
-  Peer& peer = AddPeer(to.name, to.boot_id);
-  SendQueue& sends = peer.out.sends;
-  // Frozen members can fill the totals. That must not stop all messages to a healthy one.
-  const bool is_node_full = messages >= kSendMessagesTotalMax || bytes > kSendBytesTotalMax;
-  if ((is_node_full && sends.size() > 0) || sends.size() >= kSendMessagesMax ||
-      sends.bytes() + payload.size() > kSendBytesMax) {
-    return 0;
-  }
-  const uint64_t id = next_id_++;
-  sends.Add({id, std::make_shared<const std::string>(std::move(payload))}, deadline);
-  peer.out.retry_at = now_;
-  Activate(peer);
-  return id;
-}
-
-void Machine::LimitSendDeadlines(Instant deadline) {
-  for (const auto& [session, peer] : active_) peer->out.sends.LimitDeadlines(deadline);
-}
-
-void Machine::Finish(const Peer& peer, const std::vector<Receipt>& receipts,
-                     const std::string& why) {
-  for (const Receipt& receipt : receipts) {
-    actions_.emplace_back(SendFinished{receipt, peer.name, why});
-  }
-}
-
-void Machine::FinishMessage(const Ticket& ticket, Outcome outcome) {
-  const auto it = peers_.find(ticket.boot_id);
-  if (it == peers_.end() || it->second.session != ticket.session ||
-      it->second.remote_session != ticket.remote_session) {
-    return;
-  }
-  Inbound& in = it->second.in;
-  in.outcomes[ticket.id] = outcome;
-  in.unwritten_receipts.insert(ticket.id);
-  if (in.outcomes.size() > kOutcomesKept) {
-    in.unwritten_receipts.erase(in.outcomes.begin()->first);
-    in.outcomes.erase(in.outcomes.begin());
-  }
-}
-
-void Machine::Receive(Peer& peer, Message message) {
-  Inbound& in = peer.in;
-  if (message.id < in.next_message) {
-    if (in.outcomes.contains(message.id)) in.unwritten_receipts.insert(message.id);
-    return;
-  }
-  in.next_message = message.id + 1;
-  const Ticket ticket{peer.boot_id, peer.session, peer.remote_session, message.id};
-  actions_.emplace_back(DeliverMessage{peer.name, ticket, std::move(message.payload)});
-}
-
-void Machine::Receive(Peer& peer, Receipt receipt) {
-  if (!peer.out.sends.Remove(receipt.id)) return;
-  peer.out.failures = 0;
-  actions_.emplace_back(SendFinished{receipt, peer.name});
-}
-
 // ---- streams ------------------------------------------------------------------------------------
 
 Peer* Machine::FindPeer(StreamId stream) const {
@@ -527,6 +468,7 @@ void Machine::OnOpened(StreamId stream, uint64_t session) {
   --dialing_;
   peer->must_see_session = false;
   peer->out.stream.is_open = true;
+  peer->out.dial_failure.clear();
   peer->out.quiet_since = now_;
   peer->round_trip = round_trip_to_(peer->name);
   peer->out.log.NoteSlowStart(now_);
@@ -537,8 +479,11 @@ void Machine::OnClosed(StreamId stream, const std::string& why) {
   Peer* peer = FindPeer(stream);
   if (peer == nullptr) return;
   if (stream == peer->in.stream.id) return EndStream(*peer, stream);
-  // Messages outlast a broken stream, but not a failed dial.
-  if (!peer->out.stream.is_open) Finish(*peer, peer->out.sends.FailAll(), why);
+  // Messages outlast a broken stream, but not a failed dial. Calls outlast both.
+  if (!peer->out.stream.is_open) {
+    Finish(peer->name, peer->out.sends.FailAllButCalls(), why);
+    peer->out.dial_failure = why;
+  }
   FailOutbound(*peer);
 }
 
@@ -555,6 +500,7 @@ void Machine::EndStream(Peer& peer, StreamId stream) {
   actions_.emplace_back(CloseStream{stream});
   if (stream == peer.in.stream.id) {
     peer.in.stream = {};
+    peer.in.calls.Rewind();
     return;
   }
   Outbound& out = peer.out;
@@ -581,7 +527,11 @@ void Machine::OnFrame(StreamId stream, Frame frame) {
 
 void Machine::OnPartialFrame(StreamId stream) {
   Peer* peer = FindPeer(stream);
-  if (peer == nullptr || stream != peer->in.stream.id) return;
+  if (peer == nullptr) return;
+  if (stream == peer->out.stream.id) {  // a long reply
+    peer->out.quiet_since = peer->out.unanswered_since = now_;
+    return;
+  }
   peer->in.quiet_since = peer->in.ack_at = now_;
   peer->in.stream.has_spoken = true;
 }
@@ -614,7 +564,7 @@ bool Machine::HasTopicWork(const Peer& peer) const {
 
 bool Machine::HasWork(const Peer& peer) const {
   return peer.status == Peer::kLiving &&
-         (HasTopicWork(peer) || peer.out.sends.size() > 0 || MustAsk(peer));
+         (HasTopicWork(peer) || peer.out.sends.awaits_receipts() || MustAsk(peer));
 }
 
 bool Machine::HasRoomForIdleStreams() const { return streams_.size() <= kManyStreams; }
@@ -631,15 +581,16 @@ void Machine::UpdateKept(Peer& peer) {
 }
 
 Instant Machine::HeartbeatDue(const Outbound& out) {
-  const bool stays_open = out.is_kept || out.stream.is_in_use;
+  const bool is_reopened = out.is_kept || out.sends.awaits_replies();
+  const bool stays_open = is_reopened || out.stream.is_in_use;
   const bool is_needed = stays_open && !out.is_busy && out.heartbeat_at <= out.quiet_since;
-  const Duration interval = out.is_kept ? kIdleTimeout : kInUseHeartbeatEvery;
+  const Duration interval = is_reopened ? kIdleTimeout : kInUseHeartbeatEvery;
   return is_needed ? out.quiet_since + interval : Instant::Never();
 }
 
 Instant Machine::StepOutbound(Peer& peer) {
   Outbound& out = peer.out;
-  Finish(peer, out.sends.Expire(now_), {});
+  Finish(peer.name, out.sends.Expire(now_), out.dial_failure);
   Instant next = out.sends.deadline();
   const Instant stalls_at = peer.StallsAt();
   if (out.log.bytes() >= limits_.queue_bytes && stalls_at > now_) next = std::min(next, stalls_at);
@@ -648,7 +599,7 @@ Instant Machine::StepOutbound(Peer& peer) {
     out.quiet_since = out.unanswered_since = now_;
   }
   UpdateKept(peer);
-  const bool needs_stream = has_work || out.is_kept;
+  const bool needs_stream = has_work || out.is_kept || out.sends.awaits_replies();
   if (out.stream.is_open) {
     const bool lingers = out.stream.has_carried_data || HasRoomForIdleStreams();
     Duration timeout = lingers ? kIdleTimeout : Duration();
@@ -670,7 +621,7 @@ Instant Machine::StepOutbound(Peer& peer) {
     EndStream(peer, out.stream.id);
   }
   if (!needs_stream || out.stream.id != 0) return next;
-  const bool is_eager = has_work || out.failures < kIdleFailuresMax;
+  const bool is_eager = has_work || out.sends.awaits_replies() || out.failures < kIdleFailuresMax;
   const Instant retry_at = is_eager ? out.retry_at : out.retry_at + kIdleRetry;
   if (retry_at > now_) return std::min(next, retry_at);
   if (dialing_ < kDialsMax) {
@@ -691,7 +642,9 @@ Instant Machine::StepInbound(Peer& peer) {
   }
   if (in.stream.id == 0 && peer.status != Peer::kUnlisted) return Instant::Never();
   if (!in.stream.has_spoken) return closes_at;
-  if (in.ack_at <= now_ || !in.unwritten_receipts.empty()) writable_.push_back(in.stream.id);
+  if (in.ack_at <= now_ || !in.unwritten_receipts.empty() || in.calls.has_unwritten()) {
+    writable_.push_back(in.stream.id);
+  }
   return in.ack_at > now_ ? std::min(in.ack_at, closes_at) : closes_at;
 }
 
@@ -724,13 +677,13 @@ Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
 Instant Machine::Step() {
   writable_.clear();
   for (const auto& [session, peer] : active_) peer->round_trip = round_trip_to_(peer->name);
-  Instant next = std::min({StepReady(), StepStart()});
+  Instant next = std::min({StepReady(), StepStart(), StepOwnCalls()});
   NotifyUnreachable notice;
   for (auto it = active_.begin(); it != active_.end();) {
     Peer& peer = *(it++)->second;
     if (peer.status == Peer::kUnlisted) next = std::min(next, StepUnlisted(peer));
     const Instant inbound = StepInbound(peer);
-    const Instant wake = std::min(inbound, StepOutbound(peer));
+    const Instant wake = std::min({inbound, StepOutbound(peer), peer.in.calls.Expire(now_)});
     next = std::min({next, wake, StepUnreachable(peer, &notice)});
     if (peer.status == Peer::kUnlisted && inbound == Instant::Never()) {
       if (peer.has_missed) ReportGap(peer, GapReason::kSenderGone);
@@ -759,7 +712,8 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
                                .has_room = HasRoomForIdleStreams()});
       in.unacknowledged_bytes = 0;
     }
-    return false;
+    in.calls.Pull(limits_.write_bytes, frames);
+    return in.calls.has_unwritten();
   }
   Outbound& out = peer->out;
   if (HeartbeatDue(out) <= now_) {
@@ -775,7 +729,7 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
     out.was_interest_written = true;
   }
   out.stream.has_carried_data |= out.sends.CanPull() || out.log.has_unwritten();
-  out.sends.Pull(frames);
+  out.sends.Pull(now_, frames);
   const size_t first_batch = frames->size();
   out.log.Pull(limits_.write_bytes, frames);
   // The log can be older than the peer's rule.

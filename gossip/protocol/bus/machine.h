@@ -1,5 +1,5 @@
 // The bus as a pure state machine: ordering, resuming, gaps, back-pressure and the life of streams,
-// for topics and for Send() (decision 0045).
+// for topics, Send() and calls (decision 0045). machine_messages.cc has the last two.
 //
 // Call At(now) before the inputs. After them call Step(), perform TakeActions(), and write what
 // Pull() returns for each stream in writable().
@@ -55,6 +55,9 @@ struct Ticket {
   uint64_t session = 0;
   uint64_t remote_session = 0;
   uint64_t id = 0;
+  bool is_call = false;
+
+  bool is_own() const { return session == 0; }  // this node has called itself
 };
 
 // Answer with OnOpened or OnClosed.
@@ -66,16 +69,18 @@ struct DialStream {
 struct CloseStream {
   StreamId stream = 0;
 };
-// Answer with FinishMessage.
+// Answer with FinishMessage, and after kDeferred once more.
 struct DeliverMessage {
-  std::string from;
+  std::string from;  // empty if this node has called itself
   Ticket ticket;
   std::shared_ptr<const std::string> payload;
+  std::string call;  // as in Message
+  Instant deadline;  // of a call: its caller waits no longer
 };
 struct SendFinished {
   Receipt receipt;
   std::string member;
-  std::string why;  // for kUnreachable and kUnconfirmed
+  std::string why;  // for kUnreachable and kUnconfirmed, and for an expiry after a failed dial
 };
 // Tell these members by gossip that this node's messages do not reach them.
 struct NotifyUnreachable {
@@ -142,16 +147,29 @@ class Machine {
   bool IsAcknowledged(const Position& position) const;
   size_t QueuedBytes() const;
   bool HasPublishedSince(Instant time) const { return publisher_.HasPublishedSince(time); }
+  // Whether something was published since the last living member was declared dead.
+  bool has_published_alone() const { return has_published_alone_; }
+  // The subscribers that were declared dead with unacknowledged messages.
+  struct LostSubscribers {
+    uint64_t count = 0;
+    std::string latest;
+  };
+  const LostSubscribers& lost_subscribers() const { return lost_subscribers_; }
   // The living members that have not answered topic messages or subscriptions in time, sorted.
   std::vector<std::string> UnreachableMembers() const;
   // The number of messages from other members that matched a subscription.
   uint64_t received() const { return received_; }
 
-  // Returns the message's id, or 0 if too many messages wait.
-  uint64_t Send(const Member& to, std::string payload, Instant deadline);
+  // Both assign the id and return it. They return 0 if too many messages or calls wait.
+  uint64_t Send(const Member& to, Message message, Instant deadline);
+  uint64_t CallSelf(Message call, Instant deadline);
+  bool IsWindowFull(const BootId& to) const;
+  // The call expires at the next Step(). Without `to`, it is one of CallSelf().
+  void CancelCall(const std::optional<BootId>& to, uint64_t id);
   // No waiting message expires after `deadline`.
   void LimitSendDeadlines(Instant deadline);
-  void FinishMessage(const Ticket& ticket, Outcome outcome);
+  // The receipt gets the ticket's id.
+  void FinishMessage(const Ticket& ticket, Receipt receipt);
 
   // Another node has dialed. Nothing: close the stream.
   std::optional<Accepted> Accept(const std::string& name, const BootId& boot_id, uint64_t session,
@@ -183,7 +201,7 @@ class Machine {
   Peer* FindPeer(StreamId stream) const;
   void EndStream(Peer& peer, StreamId stream);
   void FailOutbound(Peer& peer);
-  void Finish(const Peer& peer, const std::vector<Receipt>& receipts, const std::string& why);
+  void NoteLostSubscriber(const Peer& peer);
   bool NeedsInterest(const Peer& peer) const;
   bool IsAwaited(const Peer& peer) const;
   bool MustAsk(const Peer& peer) const;
@@ -206,8 +224,15 @@ class Machine {
   void Deliver(Peer& peer, const BatchRef& batch);
   void Receive(Peer& peer, BatchRef batch);
   void Receive(Peer& peer, const Interest& interest);
-  void Receive(Peer& peer, Message message);
   void Receive(Peer& peer, Ack ack);
+
+  // machine_messages.cc
+  uint64_t Enqueue(SendQueue& sends, Message message, Instant deadline);
+  void Finish(const std::string& member, std::vector<Receipt> receipts, const std::string& why);
+  void LimitKeptReplies(size_t added_bytes);
+  Instant StepOwnCalls();
+  void Receive(Peer& peer, Message message);
+  static void Receive(Peer& peer, const Settled& settled);
   void Receive(Peer& peer, Receipt receipt);
 
   const Limits limits_;
@@ -229,6 +254,11 @@ class Machine {
   uint64_t received_ = 0;
   Publisher publisher_;
   StartPhase start_;
+  bool has_only_dead_peers_ = false;  // apart from those that have left
+  bool has_published_alone_ = false;
+  LostSubscribers lost_subscribers_;
+  SendQueue own_calls_;
+  size_t kept_reply_bytes_ = 0;  // an upper bound: the last measurement plus the later replies
   const std::string unknown_subscribers_ = "the members that this node has not reached yet";
   std::vector<Action> actions_;
   std::vector<StreamId> writable_;

@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "gossip/protocol/bus/frames.h"
+#include "gossip/protocol/bus/kept_calls.h"
 #include "gossip/protocol/bus/send_queue.h"
 #include "gossip/protocol/bus/topic_log.h"
 #include "gossip/protocol/bus/waits.h"
@@ -53,10 +54,11 @@ struct Outbound {
   Instant unanswered_since;  // the same, but a new stream does not reset it
   int failures = 0;          // streams that ended since the last progress
   Instant retry_at;
-  Instant next_notice_at;  // the earliest time for another notice that the peer is unreachable
-  Instant excused_until;   // a sign of life postpones the stall until then
-  bool is_kept = false;    // the stream stays open while it is idle, and is reopened
-  Instant heartbeat_at;    // when the last one was written
+  std::string dial_failure;  // why the last dial failed; empty once a stream has opened
+  Instant next_notice_at;    // the earliest time for another notice that the peer is unreachable
+  Instant excused_until;     // a sign of life postpones the stall until then
+  bool is_kept = false;      // the stream stays open while it is idle, and is reopened
+  Instant heartbeat_at;      // when the last one was written
   // When this node last queued a topic message for the peer.
   std::optional<Instant> published_at;
   bool was_interest_written = false;
@@ -82,6 +84,7 @@ struct Inbound {
   uint64_t next_message = 1;
   std::map<uint64_t, Outcome> outcomes;  // of the latest messages
   std::set<uint64_t> unwritten_receipts;
+  KeptCalls calls;
   Interest interest;    // the whole list
   size_t prefixes = 0;  // in `interest`
 };

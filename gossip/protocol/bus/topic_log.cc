@@ -74,6 +74,10 @@ void TopicLog::Skip(Instant now) {
   Add(now, {});
 }
 
+bool TopicLog::HasMessages() const {
+  return std::ranges::any_of(batches_, [](const auto& batch) { return !batch->sizes.empty(); });
+}
+
 bool TopicLog::Acknowledge(Instant now, uint64_t next) {
   next = std::min(next, next_);
   if (next <= acknowledged_) return false;

@@ -48,6 +48,8 @@ class TopicLog {
   void Rewind() { written_ = 0; }
 
   bool empty() const { return batches_.empty(); }
+  // Whether it holds more than holes and marks.
+  bool HasMessages() const;
   bool is_slow() const { return is_slow_; }
   bool has_unwritten() const { return written_ < batches_.size(); }
   size_t bytes() const { return bytes_; }

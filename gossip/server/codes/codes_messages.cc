@@ -1,4 +1,4 @@
-// Pages about messages, user events, queries, pings and round-trip estimates. Sorted by code.
+// Pages about messages, calls, user events, queries, pings and round-trip estimates. Sorted by code.
 #include "gossip/server/codes/code_pages_internal.h"
 
 namespace sotto::internal {
@@ -9,6 +9,16 @@ constexpr CodeInfo kMessagesPages[] = {
      "A response is limited to 1024 bytes and must fit in one packet. A long node name reduces "
      "the space available.",
      "Respond with a reference to the data, or send the data as a direct message."},
+    {"CALLBACK_STUCK", "A callback of the program that embeds the node has run for 15 s or more.",
+     "It waits for a mutex, a database or a disk, or it loops. Callbacks run one at a time, so the "
+     "program gets no messages, calls, events or timers. The node stays ready and keeps its locks, "
+     "because one message can block all replicas at once.",
+     "Record the stack of the thread sotto-callbacks, and restart the program. Move slow work to "
+     "another thread."},
+    {"CALL_INVALID", "The name, the handler or the timeout of a call is invalid.",
+     "A name has 1 to 128 letters, digits or the characters .:/_- and starts with a letter or "
+     "digit. A node has one handler for a name. A timeout is at most 10 minutes.",
+     "Correct the argument that the message names."},
     {"DATAGRAM_RATE_LIMITED", "This node has exceeded its datagram rate limit for one member.",
      "The application sends more than 256 datagrams per second to that member.",
      "Retry after a delay, combine small datagrams, or use Node::Send."},
@@ -43,28 +53,33 @@ constexpr CodeInfo kMessagesPages[] = {
      "Retry after earlier messages have completed."},
     {"MESSAGE_FAILED",
      "The message was delivered, but the receiving application failed to process it.",
-     "The receiver's callback threw an exception. The message may have been partly processed.",
-     "Check the receiving application's log and its callback_exceptions counter."},
-    {"MESSAGE_REFUSED", "The member does not accept direct messages.",
-     "The member uses neither on_message nor WatchMessages. sottod uses neither.",
+     "The receiver's callback threw an exception. The message may have been partly processed. For "
+     "a "
+     "call, the handler may also have replied with an error, or the call or its reply was dropped.",
+     "Look for callback_threw in the receiver's log, and at its metric "
+     "sotto_callback_exceptions_total."},
+    {"MESSAGE_REFUSED", "The member does not accept direct messages, or does not serve this call.",
+     "The member uses neither on_message nor WatchMessages, or has no handler for the call's name. "
+     "sottod takes neither messages nor calls.",
      "Send the message to a node whose application receives messages. Retry if that application "
      "has just started."},
     {"MESSAGE_TIMEOUT", "The receiver did not acknowledge the message in time.",
      "The network or the receiving application is slow. The message may still have been "
      "delivered. Flush and Leave also report this if the node has published and has not reached "
-     "all members since it started. Leave reports it if the node published while it was cut off "
-     "from all members, and still is.",
+     "all members since it started. Leave, and Flush on a replica, report it if the node "
+     "published while it was cut off from all members, and still is.",
      "Check whether the receiver got the message before you send it again."},
     {"MESSAGE_TOO_LARGE", "The message is larger than 1 MiB.",
      "Direct messages and topic messages are limited to 1 MiB. A published batch is limited to "
      "65,536 messages and 4 MiB, or 2 MiB in the admin API.",
      "Split the message, or send a reference to the data instead."},
     {"MESSAGE_UNCONFIRMED", "The connection closed before the receiver acknowledged the message.",
-     "The member stopped, or the network failed. The message may still have been delivered.",
+     "The member stopped, or the network failed. The message may still have been delivered. Flush "
+     "reports this once if a subscriber was declared dead with unacknowledged messages.",
      "Check whether the receiver got the message before you send it again."},
-    {"MUST_NOT_BLOCK", "A blocking call was made on a thread that runs the node's io_context.",
+    {"MUST_NOT_BLOCK", "A blocking call was made in a callback, or on the node's io_context.",
      "The call would deadlock, because it waits for work on the same thread.",
-     "Make the call from another thread, or set callbacks_io in the node's options."},
+     "Make the call from another thread, or use the form that takes a callback."},
     {"NODE_NOT_READY", "This node cannot send to the cluster right now.",
      "It has not announced itself yet, it is leaving or has left, or another process uses its "
      "name. A forked child gets this error from a node of its parent.",

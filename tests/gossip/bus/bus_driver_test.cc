@@ -3,10 +3,14 @@
 
 #include <gtest/gtest.h>
 
+#include <chrono>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <span>
+#include <utility>
+#include <vector>
 
 #include "tests/gossip/protocol/core_driver.h"
 
@@ -26,6 +30,7 @@ struct CountingBusHost final : BusHost {
   bool CanWrite(bus::StreamId /*stream*/) override { return false; }
   void Write(bus::StreamId /*stream*/, std::span<const bus::Frame> /*frames*/) override {}
   void Deliver(const bus::DeliverMessage& /*message*/) override {}
+  void Deliver(std::shared_ptr<IncomingCall> /*call*/) override {}
   std::optional<MemberGroup> GroupOfDialer(const BootId& /*boot_id*/) override { return {}; }
 
   testing::CoreDriver driver;
@@ -44,6 +49,23 @@ TEST(BusDriverTest, OnlyAUsedBusStepsAfterALeave) {
   EXPECT_EQ(wake_ups_after_leave(), 0);
   bus.Step();
   EXPECT_EQ(wake_ups_after_leave(), 1);
+}
+
+TEST(BusDriverTest, AMemberWithoutCallsIsNeverSentOne) {
+  CountingBusHost host;
+  host.driver.Meet("old");
+  ASSERT_EQ(host.driver.core.Find("old")->claims->capabilities & kCapabilityCalls, 0U);
+  std::vector<std::function<void()>> posted;
+  const auto runner = std::make_shared<CallbackRunner>(
+      [&](std::function<void()> work) { posted.push_back(std::move(work)); });
+  BusDriver bus(host, "me", std::make_shared<std::recursive_mutex>(), runner, nullptr, {});
+  MemberReply reply;
+  const Cluster::ReplyCallback done = [&](MemberReply result) { reply = std::move(result); };
+  bus.Call("old", "logs", "", std::chrono::seconds(5), done, {});
+  ASSERT_EQ(posted.size(), 1U);
+  posted.front()();
+  EXPECT_EQ(reply.payload.status(), CallNotServed("old", "logs"));
+  EXPECT_EQ(reply.ran, MemberReply::Ran::kNo);
 }
 
 }  // namespace

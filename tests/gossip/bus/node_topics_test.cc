@@ -14,6 +14,7 @@
 
 #include "crypto/frame/frame_codec.h"
 #include "crypto/pki/limited_groups.h"
+#include "gossip/bus/client_topics.h"
 #include "gossip/node/node_internals.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/in_child.h"
@@ -319,7 +320,8 @@ TEST_F(NodeTopicsTest, RepliesThatCrossInCallbacksDoNotWaitForEachOther) {
       if (message.payload == "reply") return static_cast<void>(++replies);
       ++requests;
       EXPECT_TRUE(Eventually([&] { return requests == 2; }));
-      EXPECT_TRUE(nodes[i]->Send(message.from, "reply", seconds(20)).ok());
+      const absl::Status sent = nodes[i]->Send(message.from, "reply", seconds(20));
+      EXPECT_TRUE(sent.ok() || ErrorCode(sent) == "MESSAGE_UNCONFIRMED") << Describe(sent);
     };
     nodes[i] = Start(std::move(options));
   }
@@ -408,6 +410,30 @@ TEST_F(NodeTopicsTest, AForkedChildDoesNotKeepThePorts) {
     a_.reset();
     EXPECT_TRUE(Eventually([&] { return Node::Start(options).ok(); }));
   });
+}
+
+using ReplicaFlushTest = NodeTest;
+
+TEST_F(ReplicaFlushTest, FlushFailsWhileADeadReplicaStillSeemsToRun) {
+  const auto a = Start(Options("a"));
+  NodeOptions options = Options("b");
+  options.join = {Address(*a)};
+  auto b = Start(std::move(options));
+  auto subscription = b->topics().Subscribe("t", nullptr).value();
+  ASSERT_TRUE(Eventually([&] { return !a->topics().Subscribers("t").empty(); }));
+  NodeInternals(*a).ExpectMembersFor(seconds(600));
+  ASSERT_TRUE(a->topics().Publish("t", "heard", seconds(5)).ok());
+  EXPECT_EQ(a->topics().Flush(seconds(20)), absl::OkStatus());
+
+  b.reset();
+  ASSERT_TRUE(Eventually([&] { return StateOf(*a, "b") == MemberState::kDead; }));
+  ASSERT_TRUE(a->topics().Publish("t", "unheard", seconds(5)).ok());
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(ErrorCode(a->topics().Flush(milliseconds(10))), "MESSAGE_TIMEOUT");
+  }
+  EXPECT_EQ(ClientTopicsOf(*a).Drain({}), absl::OkStatus()) << "a stop does not wait for it";
+  NodeInternals(*a).ExpectMembersFor(milliseconds(50));
+  EXPECT_EQ(a->topics().Flush(seconds(20)), absl::OkStatus());
 }
 
 }  // namespace

@@ -505,5 +505,24 @@ TEST_F(NodeMessageTest, RoundTripsAreEstimatedFromCoordinates) {
   }
 }
 
+TEST_F(NodeMessageTest, ARelayGetsNoOkForAMessageThatItOnlyQueued) {
+  StartPair();
+  application_.Hold(true);
+  std::unique_ptr<Node> relay;
+  std::atomic<int> unconfirmed{0};
+  NodeOptions options = Options("relay");
+  options.join = {Address(*a_)};
+  options.on_message = [&](const ReceivedMessage& job) {
+    if (job.payload != "first") return;
+    unconfirmed += ErrorCode(relay->Send("b", job.payload, seconds(20))) == "MESSAGE_UNCONFIRMED";
+  };
+  relay = Start(std::move(options));
+  ASSERT_TRUE(Eventually([&] { return Alive(*a_) == 3 && Alive(*relay) == 3; }));
+  ASSERT_TRUE(a_->SendAsync("relay", "first", seconds(20), nullptr).ok());
+  EXPECT_EQ(absl::OkStatus(), a_->Send("relay", "second", seconds(20)));
+  EXPECT_EQ(1, unconfirmed);
+  application_.Hold(false);
+}
+
 }  // namespace
 }  // namespace sotto

@@ -128,5 +128,24 @@ TEST(BusCodecTest, AMixedBatchNeedsOneValidTopicForEachMessage) {
   EXPECT_EQ(invalid, Rejection(BytesOf(Batch{1, "t", {1}, "a", std::nullopt, "\1x"})));
 }
 
+TEST(BusCodecTest, ACallItsReplyAndItsSettlementArrive) {
+  const auto data = std::make_shared<const std::string>("data");
+  std::vector<Frame> frames;
+  ASSERT_TRUE(DecodeFrames(BytesOf(Message{7, data, "logs", Duration::Micros(1'001)}) +
+                               BytesOf(Receipt{7, Outcome::kFailed, data, 5}) +
+                               BytesOf(Settled{{7, 9}}),
+                           &frames)
+                  .ok());
+  EXPECT_EQ("logs", std::get<Message>(frames.at(0)).call);
+  EXPECT_EQ(Duration::Millis(2), std::get<Message>(frames.at(0)).timeout);
+  EXPECT_EQ("data", *std::get<Receipt>(frames.at(1)).data);
+  EXPECT_EQ(5, std::get<Receipt>(frames.at(1)).error_kind);
+  EXPECT_EQ((std::vector<uint64_t>{7, 9}), std::get<Settled>(frames.at(2)).ids);
+  for (const Message& bad : {Message{1, data, "no name"}, Message{UINT64_MAX, data, "logs"},
+                             Message{1, data, "logs", Duration::Minutes(11)}}) {
+    EXPECT_EQ("the peer sent a call with an invalid id, name or timeout", Rejection(BytesOf(bad)));
+  }
+}
+
 }  // namespace
 }  // namespace sotto::bus

@@ -313,11 +313,6 @@ TEST_F(DiscoveryKeeperTest, FlushDeliversToAReplicaThatIsMetLate) {
   EXPECT_EQ(a->Knock(Address(*b)), KnockAnswer::kBegun);
   SOTTO_EXPECT_OK(flushed.get());
   EXPECT_TRUE(Eventually([&] { return received == 1; }));
-
-  b.reset();  // a node that has met a member does not wait for rows after that member has died
-  ASSERT_TRUE(Eventually([&] { return Alive(*a) == 1; }));
-  SOTTO_ASSERT_OK(a->topics().Publish("t", "2", {}));
-  SOTTO_EXPECT_OK(a->topics().Flush(seconds(20)));
 }
 
 TEST_F(DiscoveryKeeperTest, AReplicaReadsALargeTableOnlyWhileItMissesMembers) {

@@ -223,7 +223,8 @@ TEST_F(BusMachineTest, ASlowMemberGivesBackPressureOnlyIfNobodyElseWaits) {
 
 TEST_F(BusMachineTest, FrozenMembersCannotUseUpTheRoomOfAHealthyOne) {
   const auto send = [&](uint8_t to) {
-    return machine_.Send(Living(to), "", Instant::Never()) != 0;
+    return machine_.Send(Living(to), {.payload = std::make_shared<const std::string>()},
+                         Instant::Never()) != 0;
   };
   for (size_t i = 0; i < kSendMessagesTotalMax; ++i) {
     ASSERT_TRUE(send(static_cast<uint8_t>(1 + i / kSendMessagesMax)));
