@@ -26,6 +26,7 @@
 #include "gossip/agent/diagnostics/reverse_ping.h"
 #include "gossip/agent/events/change_report.h"
 #include "gossip/agent/eviction/evictor.h"
+#include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/findings/database.h"
 #include "gossip/agent/findings/network.h"
 #include "gossip/agent/findings/setup_advice.h"
@@ -38,6 +39,7 @@
 #include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/node/leave_status.h"
+#include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_internals.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
@@ -193,6 +195,14 @@ std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
   if (!deletion.valid() || deletion.wait_for(std::chrono::seconds(0)) == std::future_status::ready)
     deletion = std::async(std::launch::async | std::launch::deferred, delete_row);
   return deletion;
+}
+
+// It changes neither readiness nor locks, because one message can block all replicas at once.
+void AddStuckCallback(Node& node, std::vector<HealthNote>* notes) {
+  constexpr Duration kStuckAfter = Duration::Seconds(15);
+  const Duration running = NodeInternals(node).callbacks().RunningFor();
+  if (running >= kStuckAfter)
+    notes->push_back(findings::kCallbackStuck.Note(running.millis() / 1'000));
 }
 
 }  // namespace
@@ -418,6 +428,7 @@ AgentStatus AgentAdmin::Status() const {
   out.lasting_notes = ServiceNotes(parts_, &out);
   if (parts_.disk) parts_.disk->AddNotes(&out.lasting_notes);
   if (parts_.node) out.cluster_state = parts_.node->State();
+  if (parts_.node) AddStuckCallback(*parts_.node, &out.lasting_notes);
   out.failing_services = parts_.failing_services;
   out.show_dead = parts_.config.gossip.protocol.show_dead;
   if (parts_.leases) DescribeLockVoters(parts_, &out);

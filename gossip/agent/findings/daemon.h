@@ -32,6 +32,17 @@ inline constexpr auto kMemberRuleNotApplied =
     Case<2>(kGroupFamily, "this issuer cannot apply $0, and will retry: $1")
         .WithCode(codes::kGroupRulesNotEnforced);
 
+inline constexpr FindingKind kCallbackStuckKind = {
+    .code = codes::kCallbackStuck,
+    .layer = "daemon",
+    .level = kRed,
+    .sentence = "a callback of the program on $0 does not return",
+    .remedy = "Record the stack of the thread sotto-callbacks on $0, and restart that program"};
+inline constexpr auto kCallbackStuck =
+    Case<1>(kCallbackStuckKind,
+            "a callback of this program has run for $0 s, so it gets no messages, calls, events or "
+            "timers. Its locks stay held");
+
 inline constexpr FindingKind kHandlerTroubleKind = {
     .code = codes::kHandlerTrouble, .layer = "daemon", .sentence = "a handler fails on $0"};
 inline constexpr auto kHandlerFailed =

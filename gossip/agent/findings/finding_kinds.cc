@@ -85,6 +85,7 @@ constexpr FindingKind kAll[] = {
     kStateSyncFailingKind,
     kGroupFamily,
     kVersionMismatchKind,
+    kCallbackStuckKind,
     kHandlerTroubleKind,
     kReloadFailedKind,
     kRestartNeededKind,

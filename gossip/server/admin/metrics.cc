@@ -412,10 +412,40 @@ void AddTopicMetrics(const TopicStats& topics, Families& out) {
       .Add({{"direction", "received"}}, topics.received);
   out.Counter("sotto_topic_gaps_total", "Gap notices given to this node's subscribers")
       .Add({}, topics.gaps);
+  out.Counter("sotto_topic_gap_reasons_total",
+              "Gap notices given to this node's subscribers, by reason");
+  for (size_t i = 0; i < kGapReasons; ++i) {
+    const auto reason = static_cast<GapReason>(i);
+    if (reason == GapReason::kSenderTooOld) continue;  // never reported
+    out.Add({{"reason", std::string(ToString(reason))}}, topics.gaps_by_reason[i]);
+  }
   out.Gauge("sotto_topic_queued_bytes", "Published bytes that members have not acknowledged yet")
       .Add({}, topics.queued_bytes);
   out.Gauge("sotto_topic_subscriptions", "Open subscriptions on this node")
       .Add({}, topics.subscriptions);
+}
+
+void AddApplication(const NodeStats& stats, Families& out) {
+  out.Counter("sotto_messages_sent_total", "Direct messages that this node has queued, by result")
+      .Add({{"result", "ok"}}, stats.messages_delivered)
+      .Add({{"result", "failed"}}, stats.messages_failed);
+  out.Counter("sotto_messages_received_total", "Direct messages from other members, by result")
+      .Add({{"result", "ok"}}, stats.messages_received)
+      .Add({{"result", "refused"}}, stats.messages_refused);
+  out.Counter("sotto_calls_sent_total", "Calls of this node to each asked member, by result")
+      .Add({{"result", "ok"}}, stats.calls_answered)
+      .Add({{"result", "failed"}}, stats.calls_failed);
+  out.Counter("sotto_calls_received_total", "Calls to this node, by whether a handler ran")
+      .Add({{"result", "ok"}}, stats.calls_received)
+      .Add({{"result", "refused"}}, stats.calls_refused);
+  out.Gauge("sotto_calls_open", "Calls of this node that wait for a member's reply")
+      .Add({}, stats.calls_open);
+  out.Histogram("sotto_callback_seconds", "Time that the node's callbacks took")
+      .Add({}, stats.callback_times);
+  out.Gauge("sotto_callback_running_seconds", "Time that the current callback has run; 0 if none")
+      .Add({}, ToSeconds(stats.callback_running_for));
+  out.Counter("sotto_callback_exceptions_total", "Exceptions that the node's callbacks threw")
+      .Add({}, stats.callback_exceptions);
 }
 
 void AddStateAndServices(const DaemonSnapshot& s, Families& out) {
@@ -471,6 +501,7 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
   AddLocks(snapshot.locks, snapshot.vips, out);
   AddStateAndServices(snapshot, out);
   AddTopicMetrics(snapshot.topics, out);
+  AddApplication(snapshot.stats, out);
   out.Gauge("sotto_watch_clients", "Clients connected to this node's event stream")
       .Add({}, watch_clients);
   return out.Take();
