@@ -1,11 +1,15 @@
 // Library nodes inside the benchmark's process, each with its own threads.
+#include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <chrono>
 #include <ctime>
+#include <latch>
 #include <thread>
 
 #include "crypto/pki/authority.h"
+#include "gossip/bus/bus_driver.h"
+#include "gossip/node/node_internals.h"
 #include "sotto/coded_error.h"
 #include "sotto/node.h"
 #include "tools/bench/bus_load/transport.h"
@@ -27,7 +31,7 @@ class Library final : public Transport {
     options.cluster = "bench";
     options.bind = {"127.0.0.1:0"};
     options.keys = {ClusterKey::Create(std::move(key), "bench", 1).value()};
-    options.on_message = [&sinks](const ReceivedMessage& m) { sinks.front().Take(m.payload); };
+    options.on_message = [](const ReceivedMessage&) {};
     for (size_t i = 0; i <= sinks.size(); ++i) {
       options.name = "n" + std::to_string(i);
       IssueRequest request;
@@ -53,13 +57,21 @@ class Library final : public Transport {
       }
     }
     for (size_t i = 0; i < sinks.size(); ++i) Subscribe(*nodes_[i + 1], sinks[i]);
+    for (const auto& node : nodes_) Serve(NodeInternals(*node).bus());
   }
 
   void Publish(std::string_view topic, std::string_view payload) override {
     Check(nodes_.front()->topics().Publish(topic, payload, 20s));
   }
-  void Request(std::string_view payload) override {
-    Check(nodes_.front()->Send("n1", payload, 20s));
+  uint64_t Repeat(const Exchange& exchange, int64_t end_nanos) override {
+    Flight flight{exchange, end_nanos, std::latch(exchange.in_flight)};
+    if (exchange.in_flight == 1) {
+      for (; NowNanos() < end_nanos; ++flight.count) ExchangeAndWait(exchange);
+    } else {
+      for (int i = 0; i < exchange.in_flight; ++i) Begin(flight);
+      flight.ended.wait();
+    }
+    return flight.count;
   }
   void Freeze() override { last_io_.stop(); }
   uint64_t QueuedBytes() override { return nodes_.front()->topics().Stats().queued_bytes; }
@@ -67,6 +79,53 @@ class Library final : public Transport {
  private:
   static void Check(const absl::Status& status) {
     if (!status.ok()) Require(false, Describe(status));
+  }
+
+  struct Flight {
+    const Exchange& exchange;
+    int64_t end_nanos;
+    std::latch ended;
+    std::atomic<uint64_t> count = 0;
+  };
+
+  // Cluster::Call on an agent is one virtual call above this.
+  BusDriver& Caller() { return NodeInternals(*nodes_.front()).bus(); }
+  static const char* NameOf(const Exchange& exchange) {
+    return exchange.kind == Exchange::kLarge ? "large" : "echo";
+  }
+
+  void Serve(BusDriver& bus) {
+    const auto echo = [](const Call& call) { call.Reply(call.payload()); };
+    const auto large = [](const Call& call) { call.Reply(std::string(size_t{1} << 20, 'x')); };
+    serving_.push_back(bus.Serve("echo", echo, {}).value());
+    serving_.push_back(bus.Serve("large", large, {}).value());
+  }
+
+  void ExchangeAndWait(const Exchange& exchange) {
+    if (exchange.kind == Exchange::kSend) {
+      return Check(nodes_.front()->Send("n1", exchange.payload, 20s));
+    }
+    const auto member = exchange.kind == Exchange::kAll ? std::nullopt : std::optional("n1");
+    for (const MemberReply& reply :
+         Caller().CallAndWait(member, NameOf(exchange), exchange.payload, 20s)) {
+      Check(reply.payload.status());
+    }
+  }
+
+  void Begin(Flight& flight) {
+    const auto next = [this, &flight](const absl::Status& status) {
+      Check(status);
+      ++flight.count;
+      NowNanos() < flight.end_nanos ? Begin(flight) : flight.ended.count_down();
+    };
+    const Exchange& exchange = flight.exchange;
+    if (exchange.kind == Exchange::kSend) {
+      return Check(nodes_.front()->SendAsync("n1", exchange.payload, 20s, next));
+    }
+    const Cluster::ReplyCallback done = [next](const MemberReply& reply) {
+      next(reply.payload.status());
+    };
+    Caller().Call("n1", NameOf(exchange), exchange.payload, 20s, done, {});
   }
 
   void Subscribe(Node& node, Sink& sink) {
@@ -84,6 +143,7 @@ class Library final : public Transport {
   boost::asio::io_context last_callbacks_{1};
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<std::unique_ptr<TopicSubscription>> subscriptions_;
+  std::vector<std::unique_ptr<Cluster::Subscription>> serving_;
 };
 
 }  // namespace

@@ -1,14 +1,17 @@
 // Runs one measurement of tools/bench/bus, and prints it as JSON:
 //   bus_loader library|tls|nats|sottod MODE BYTES SINKS SECONDS ADDRESS…
-// MODE is rate, single, latency, request or frozen. With the suffix "+prefix", the library and
-// sottod spread the messages over 10,000 topics.
+// MODE is rate, single, latency or frozen. With the suffix "+prefix", the library and sottod spread
+// the messages over 10,000 topics. MODE can also be send, call, large or all, with a suffix such as
+// "+64" for the number in flight.
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <optional>
 #include <thread>
 
 #include "absl/strings/str_cat.h"
@@ -56,9 +59,7 @@ struct Load {
     const uint64_t ahead = kAheadBytes / payload.size();
     const int64_t start = NowNanos();
     for (int64_t due = start; NowNanos() < start + nanos;) {
-      if (mode == "request") {
-        transport.Request(Next(0));
-      } else if (mode == "single") {
+      if (mode == "single") {
         Publish(0);
         transport.Confirm();
       } else if (mode == "latency") {
@@ -85,8 +86,28 @@ struct Load {
   uint64_t queued_max = 0;
 };
 
+std::optional<Exchange> ExchangeOf(const std::string& mode, size_t bytes) {
+  constexpr std::array kNames = {"send+", "call+", "large+", "all+"};  // by Exchange::Kind
+  for (size_t kind = 0; kind < kNames.size(); ++kind) {
+    if (!mode.starts_with(kNames[kind])) continue;
+    return Exchange{static_cast<Exchange::Kind>(kind), std::stoi(mode.substr(mode.find('+'))),
+                    std::string(bytes, 'x')};
+  }
+  return std::nullopt;
+}
+
+std::string Measure(Transport& transport, const Exchange& exchange, int64_t nanos) {
+  transport.Repeat(exchange, NowNanos() + kSecond / 10);  // opens the streams
+  const std::clock_t cpu = std::clock();
+  const int64_t start = NowNanos();
+  const auto count = static_cast<double>(transport.Repeat(exchange, start + nanos));
+  return absl::StrCat(
+      "{\"rate\":", count * 1e9 / static_cast<double>(NowNanos() - start),
+      ",\"cpu_us\":", static_cast<double>(std::clock() - cpu) * 1e6 / CLOCKS_PER_SEC / count, "}");
+}
+
 std::string Measure(Load& load, const std::string& mode, int64_t nanos) {
-  load.Run(mode == "request" ? mode : "rate", kSecond / 10);  // opens the streams
+  load.Run("rate", kSecond / 10);  // opens the streams
   std::string json = "{";
   if (mode == "frozen") {
     load.transport.Freeze();
@@ -141,7 +162,10 @@ int main(int argc, char** argv) {
     for (int i = 0; i < kRooms; ++i) load.topics.push_back(absl::StrCat(kRoomPrefix, i));
   }
   const auto nanos = static_cast<int64_t>(std::strtod(argv[5], nullptr) * 1e9);
-  std::puts(Measure(load, mode.substr(0, mode.find('+')), nanos).c_str());
+  const std::optional<Exchange> exchange = ExchangeOf(mode, bytes);
+  const std::string json = exchange ? Measure(*transport, *exchange, nanos)
+                                    : Measure(load, mode.substr(0, mode.find('+')), nanos);
+  std::puts(json.c_str());
   std::fflush(stdout);
   std::_Exit(0);  // the readers and a frozen node never return
 }

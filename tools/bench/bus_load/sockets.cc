@@ -58,6 +58,7 @@ class Connection {
     const ssize_t sent = send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
     Require(sent == static_cast<ssize_t>(bytes.size()), "the server closed the connection");
   }
+  bool has_input() const { return !rest_.empty(); }
   std::string_view Line() {
     while (rest_.find('\n') == std::string_view::npos) Fill();
     return Bytes(rest_.find('\n') + 1);
@@ -107,22 +108,41 @@ class Nats final : public Transport {
     Flush();
     while (!publisher_.Line().starts_with("PONG")) continue;
   }
-  void Request(std::string_view payload) override {
-    publisher_.Write(
-        absl::StrCat("PUB t reply ", payload.size(), "\r\n", std::string(payload), "\r\n"));
-    while (!publisher_.Line().starts_with("MSG")) continue;
+  // Like NATS's own clients, both ends write once for all the messages that one read has brought.
+  uint64_t Repeat(const Exchange& exchange, int64_t end_nanos) override {
+    const std::string request =
+        absl::StrCat("PUB t reply ", exchange.payload.size(), "\r\n", exchange.payload, "\r\n");
+    for (int i = 0; i < exchange.in_flight; ++i) pending_ += request;
+    uint64_t count = 0;
+    for (int open = exchange.in_flight; open > 0;) {
+      if (!publisher_.has_input()) Flush();
+      const std::string_view line = publisher_.Line();
+      if (line.starts_with("PING")) pending_ += "PONG\r\n";
+      if (!line.starts_with("MSG")) continue;
+      publisher_.Bytes(LastNumber(line) + 2);
+      ++count;
+      if (NowNanos() < end_nanos) {
+        pending_ += request;
+      } else {
+        --open;
+      }
+    }
+    return count;
   }
 
  private:
   static void Subscribe(const std::string& address, Sink& sink) {
     Connection connection(address);
     connection.Write("CONNECT {\"verbose\":false}\r\nSUB t 1\r\nPING\r\n");
-    while (true) {
+    for (std::string replies;;) {
+      if (!replies.empty() && !connection.has_input()) connection.Write(std::exchange(replies, {}));
       const std::string_view line = connection.Line();
-      if (line.starts_with("MSG")) {
-        const bool is_request = line.starts_with("MSG t 1 reply");
+      if (line.starts_with("MSG t 1 reply")) {
+        const size_t size = LastNumber(line);
+        absl::StrAppend(&replies, "PUB reply ", size, "\r\n");
+        replies += connection.Bytes(size + 2);
+      } else if (line.starts_with("MSG")) {
         sink.Take(connection.Bytes(LastNumber(line) + 2));
-        if (is_request) connection.Write("PUB reply 0\r\n\r\n");
       } else if (line.starts_with("PING")) {
         connection.Write("PONG\r\n");
       } else if (line.starts_with("PONG")) {

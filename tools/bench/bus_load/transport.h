@@ -34,6 +34,19 @@ struct Sink {
 };
 using Sinks = std::deque<Sink>;
 
+// Requests to the first subscriber, each of which waits for a reply or a receipt.
+struct Exchange {
+  enum Kind : uint8_t {
+    kSend,   // only a receipt
+    kEcho,   // the reply is the request
+    kLarge,  // the reply has 1 MiB
+    kAll,    // every member echoes it
+  };
+  Kind kind = kEcho;
+  int in_flight = 1;  // with 1, the caller blocks for each
+  std::string payload;
+};
+
 class Transport {
  public:
   virtual ~Transport() = default;
@@ -42,8 +55,11 @@ class Transport {
   virtual void Flush() {}
   // Flushes, and waits until the local server has accepted the messages.
   virtual void Confirm() {}
-  // Sends to the first subscriber and waits for its confirmation.
-  virtual void Request(std::string_view) { Require(false, "this system has no requests"); }
+  // Repeats the exchange until `end_nanos`, and returns how many have completed.
+  virtual uint64_t Repeat(const Exchange&, int64_t /*end_nanos*/) {
+    Require(false, "this system has no requests");
+    return 0;
+  }
   // Stops the last subscriber's node.
   virtual void Freeze() { Require(false, "this system cannot freeze a node"); }
   virtual uint64_t QueuedBytes() { return 0; }
