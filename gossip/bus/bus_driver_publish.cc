@@ -187,18 +187,17 @@ absl::Status BusDriver::Flush(std::chrono::milliseconds timeout) {
   if (boot_id_) UpdateMachine();
   // Calls that overlap all report a loss, because it may concern the messages of each.
   const uint64_t reported = reported_subscribers_;
-  const auto has_lost = [this, reported] { return machine_.lost_subscribers().count > reported; };
   // A returned member must acknowledge its gap, so the position is taken after the return.
   const auto is_flushed = std::make_shared<std::function<bool()>>();
-  const auto has_ended = [this, has_lost, is_flushed] {
+  const auto has_ended = [this, is_flushed] {
     if (!*is_flushed && !MissesRunningReplicas()) *is_flushed = FlushCondition();
-    return (*is_flushed && (*is_flushed)()) || has_lost();
+    return *is_flushed && (*is_flushed)();
   };
   has_ended();
   lock.unlock();
   absl::Status status = AwaitFlush(has_ended, timeout);
   lock.lock();
-  if (status.ok() && has_lost()) {
+  if (status.ok() && machine_.lost_subscribers().count > reported) {
     reported_subscribers_ = machine_.lost_subscribers().count;
     return CodedError(absl::StatusCode::kUnavailable, codes::kMessageUnconfirmed,
                       "the published messages may not have arrived: the subscriber " +

@@ -782,8 +782,14 @@ TEST_F(SimTopicsTest, FlushFailsOnceAfterASubscriberDiedWithUnacknowledgedMessag
   ASSERT_TRUE(Publish(0, "lost").ok());
   EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(cluster_.topics(0).Flush(0ms)));
   cluster_.RunFor(cluster_.DetectionBound());
+  const auto living = cluster_.topics(2).Subscribe("t", nullptr).value();
+  cluster_.RunFor(2s);
+  ASSERT_TRUE(Publish(0, "on its way").ok());
+  EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(cluster_.topics(0).Flush(0ms)));
+  cluster_.RunFor(1s);
   EXPECT_EQ("MESSAGE_UNCONFIRMED", ErrorCode(cluster_.topics(0).Flush(0ms)));
   ASSERT_TRUE(Publish(0, "to a dead member").ok());
+  cluster_.RunFor(1s);
   EXPECT_EQ(absl::OkStatus(), cluster_.topics(0).Flush(0ms));
 }
 

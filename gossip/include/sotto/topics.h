@@ -127,7 +127,7 @@ class Topics {
   // subscribes. A replica that has published while it reached nobody waits while the database lists
   // another running node.
   //   UNAVAILABLE MESSAGE_UNCONFIRMED, once: since the previous Flush(), a subscriber was declared
-  //     dead before it had acknowledged all messages
+  //     dead before it had acknowledged all messages. The living ones have acknowledged them.
   //   DEADLINE_EXCEEDED MESSAGE_TIMEOUT; UNAVAILABLE EVICTED, NAME_CONFLICT
   virtual absl::Status Flush(std::chrono::milliseconds timeout) = 0;
 
