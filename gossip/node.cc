@@ -14,6 +14,7 @@
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/bus/cancellation.h"
+#include "gossip/bus/guarded_callback.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/node/exception_log.h"
@@ -157,7 +158,7 @@ class Node::Impl {
         "(io_context::run)");
   }
 
-  // Waits until every `done` of SendAsync and Call has run, unless this thread may have to run them.
+  // Waits for every `done` of SendAsync and Call, unless this thread may have to run them.
   // The deadline protects a caller that holds a lock which they need.
   absl::Status AwaitSendCallbacks(Instant deadline) {
     if (MustNotBlock() || runner_->InCallback()) return absl::OkStatus();
@@ -165,16 +166,21 @@ class Node::Impl {
         (callbacks_io_->stopped() || callbacks_io_->get_executor().running_in_this_thread())) {
       return absl::OkStatus();
     }
+    const auto owes_callbacks = [](NodeParts& parts) {
+      return parts.messaging.owes_callbacks() || parts.bus.driver().owes_callbacks();
+    };
     const auto drain = [this](NodeParts& parts, auto done) {
-      if (!parts.messaging.owes_callbacks() && !parts.bus.driver().owes_callbacks()) {
-        return done(absl::OkStatus());
-      }
       parts.bus.driver().LimitSends({});  // a `done` may send again
       runner_->Post([done] { done(absl::OkStatus()); });
     };
-    const absl::Status drained = Wait(TimeLeftUntil(deadline), absl::OkStatus(), drain);
+    // A call that is refused has a `done` too, so one round may not be enough.
+    const Instant end = std::max(deadline, SteadyNow()) + kLoopGrace;
+    bool is_in_time = true;
+    while (is_in_time && Run(owes_callbacks)) {
+      is_in_time = SteadyNow() < end && Wait(TimeLeftUntil(deadline), absl::OkStatus(), drain).ok();
+    }
     Run([](NodeParts& parts) { parts.bus.driver().UnlimitSends(); });
-    if (drained.ok()) return absl::OkStatus();
+    if (is_in_time) return absl::OkStatus();
     return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
                       "the node has left, but callbacks of SendAsync or Call have not finished in "
                       "time; keep what they use valid until the node is destroyed");
@@ -270,18 +276,11 @@ std::vector<Refusal> Node::Refusals() const {
 class Node::Subscription::Impl {
  public:
   template <typename Source>
-  explicit Impl(std::shared_ptr<Source> source) : close_([source] { source->Close(); }) {}
-  ~Impl() {
-    if (fork_.InChild()) {
-      NeverDestroy(std::move(close_));
-    } else {
-      close_();
-    }
-  }
+  explicit Impl(std::shared_ptr<Source> source)
+      : closer_(MakeSubscription([source] { source->Close(); })) {}
 
  private:
-  const ForkGuard fork_;
-  std::function<void()> close_;
+  const std::unique_ptr<Cluster::Subscription> closer_;
 };
 
 Node::Subscription::Subscription() = default;

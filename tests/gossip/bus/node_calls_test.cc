@@ -99,6 +99,22 @@ TEST_F(NodeCallsTest, AnotherThreadCanReplyAlsoAfterItsNodeIsGone) {
   EXPECT_EQ(Ask("later", "2"), "MESSAGE_UNCONFIRMED");
 }
 
+TEST_F(NodeCallsTest, ALeaveWaitsForTheCallbacksOfRetries) {
+  std::vector<Call> kept;
+  Serve(*b_, "never", [&](const Call& call) { kept.push_back(call); });
+  std::atomic<int> ended = 0;
+  Cluster::ReplyCallback retry;
+  retry = [&](const MemberReply&) {
+    if (ended < 1'000) caller().Call("b", "never", "", seconds(60), retry, {});
+    ++ended;
+  };
+  caller().Call("b", "never", "", seconds(60), retry, {});
+  EXPECT_EQ(a_->Leave(seconds(4)), absl::OkStatus());
+  EXPECT_EQ(ended, 1'001);
+  a_.reset();
+  b_.reset();
+}
+
 TEST_F(NodeCallsTest, ABlockingCallInACallbackFailsInsteadOfDeadlocking) {
   Serve(*a_, "nested", [this](const Call& call) { call.Reply(Ask("nested", "", "a")); });
   EXPECT_EQ(Ask("nested", "", "a"), "MUST_NOT_BLOCK");
