@@ -30,10 +30,10 @@ class KeptCalls {
 
   // A new stream gets all receipts again.
   void Rewind();
-  // Adds unwritten receipts to `out` until their replies reach `bytes_max`.
+  // Adds unwritten receipts to `out` until their replies reach `bytes_max`. Small ones go first.
   void Pull(size_t bytes_max, std::vector<Frame>* out);
 
-  bool has_unwritten() const { return !unwritten_.empty(); }
+  bool has_unwritten() const { return !unwritten_small_.empty() || !unwritten_large_.empty(); }
   size_t bytes() const { return bytes_; }
 
  private:
@@ -46,9 +46,12 @@ class KeptCalls {
   using KeptById = std::map<uint64_t, Kept>;
 
   KeptById::iterator Remove(KeptById::iterator call);
+  std::set<uint64_t>& UnwrittenLike(const Receipt& receipt);
 
   KeptById calls_;
-  std::set<uint64_t> unwritten_;
+  // Large deferred replies must not hold up the receipts that free the caller's window.
+  std::set<uint64_t> unwritten_small_;
+  std::set<uint64_t> unwritten_large_;
   size_t bytes_ = 0;
   Instant deadline_ = Instant::Never();  // no call expires earlier
 };

@@ -666,5 +666,23 @@ TEST_F(GapRulesTest, ShortSuspendsDoNotHideAnEndAfterTheSubscription) {
   EXPECT_EQ(Lines{"before/"}, HearOfEnd(2, 11));
 }
 
+TEST_F(BusMachineTest, SmallReceiptsOvertakeLargeReplies) {
+  machine_.SetMembers({Living(1)});
+  const StreamId stream = machine_.Accept("n1", Living(1).boot_id, 1).value().stream;
+  const auto large = std::make_shared<const std::string>(size_t{1} << 20, 'x');
+  for (const uint64_t id : {1U, 2U, 3U}) {
+    machine_.OnFrame(stream, Message{id, large, "logs", Duration::Seconds(5)});
+  }
+  for (const DeliverMessage& call : Step<DeliverMessage>()) {
+    machine_.FinishMessage(call.ticket, {.outcome = Outcome::kDeferred});
+    if (call.ticket.id < 3) machine_.FinishMessage(call.ticket, {0, Outcome::kDelivered, large});
+  }
+  std::vector<Frame> frames;
+  while (machine_.Pull(stream, &frames)) continue;
+  std::vector<uint64_t> ids;
+  for (const Frame& frame : frames) ids.push_back(std::get<Receipt>(frame).id);
+  EXPECT_EQ(ids, (std::vector<uint64_t>{3, 1, 2}));
+}
+
 }  // namespace
 }  // namespace sotto::bus
