@@ -316,10 +316,11 @@ void BusDriver::Step() {
   }
   RemoveCancelledCalls();
   Instant next = std::min(Machine().Step(), expects_members_until_.value_or(Instant::Never()));
-  DeliverRuleGaps();
-  PerformActions();
+  // Writing comes first, so that the peers work while this node performs its actions.
   // The rest waits for the next step, so that the node's other work runs in between.
   if (WriteStreams()) StepLater();
+  DeliverRuleGaps();
+  PerformActions();
   std::erase_if(waiters_, [&](const auto& entry) {
     const Instant deadline = entry.second.deadline ? entry.second.deadline() : Instant::Never();
     const bool is_met = entry.second.condition() || now_ >= deadline;
