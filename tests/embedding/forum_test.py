@@ -54,7 +54,8 @@ class ForumTest(unittest.TestCase):
         self.names = [self.forums.deploy(host, programs=FORUM) for host in range(HOSTS)]
         self.forums.wait_for_current()
         for name in self.names:
-            self.wait_for("all replicas serve", lambda: self.forums.ask(name, "visits") == "0 visits")
+            self.wait_for("all replicas serve",
+                          lambda: self.forums.ask(name, "visits") == "0 visits")
 
     def wait_for(self, what, condition):
         wait_for(what, condition, details=self.forums.log_tails)

@@ -11,6 +11,7 @@
 #include <memory>
 #include <mutex>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
@@ -257,6 +258,23 @@ TEST_P(ClusterContract, AQueryGetsTheHandlersAnswerOrAnEmptyOne) {
   handler.reset();
   SOTTO_ASSERT_OK(Ask("usage", {.names = {"n1"}}));
   EXPECT_THAT(Take(2), ElementsAre("n1=", "1 of 1"));
+}
+
+TEST_P(ClusterContract, ACallToAllGetsDeferredRepliesFromTimers) {
+  std::stop_source stop;
+  const auto later = [&](const Call& call) {
+    const auto reply = [call] { call.Reply(call.payload() + " from " + call.member()); };
+    n1().After(std::chrono::milliseconds(10), reply, stop.get_token());
+  };
+  const auto serving = n1().Serve("greet", later).value();
+  n0().CallAll("greet", "hi", kPatience, [this](const std::vector<MemberReply>& replies) {
+    for (const MemberReply& reply : replies) {
+      Record(reply.member + ": " + reply.payload.value_or(ErrorCode(reply.payload.status())));
+    }
+    Record(ErrorCode(n0().CallAndWait("n1", "greet", "", kPatience).payload.status()));
+  });
+  EXPECT_THAT(Take(3), ElementsAre("n0: MESSAGE_REFUSED", "n1: hi from n0", "MUST_NOT_BLOCK"));
+  stop.request_stop();
 }
 
 TEST_P(ClusterContract, AMessageGoesToEachReceiverOrIsRefused) {
