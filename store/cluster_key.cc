@@ -179,7 +179,8 @@ absl::StatusOr<StoredKey> LoadOrCreateClusterKey(SystemsTable& table, std::strin
   if (!policy.may_create || ErrorCode(found.status()) != codes::kKeyMissing) return found;
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef drawn, DrawClusterKey(cluster, kFirstGeneration));
   SOTTO_ASSIGN_OR_RETURN(std::string minted, KeyRowText(*drawn, policy));
-  SOTTO_ASSIGN_OR_RETURN(const std::string row, table.RowForKey(cluster, kClusterKeyRow, minted, policy.is_sole_reader));
+  SOTTO_ASSIGN_OR_RETURN(const std::string row,
+                         table.RowForKey(cluster, kClusterKeyRow, minted, policy.is_sole_reader));
   absl::StatusOr<std::string> held = table.InsertIfAbsent(row, minted);
   const bool created = held.ok() && *held == minted;
   WipeText(&minted);
@@ -218,7 +219,8 @@ absl::StatusOr<StoredKey> ImportClusterKey(SystemsTable& table, const ClusterKey
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef written, NumberedBeside(key, held));
   SOTTO_ASSIGN_OR_RETURN(std::string wanted, KeyRowText(*written, policy));
   const auto wipe_wanted = absl::MakeCleanup([&wanted] { WipeText(&wanted); });
-  SOTTO_ASSIGN_OR_RETURN(const std::string target, table.RowForKey(key->cluster(), row, wanted, policy.is_sole_reader));
+  SOTTO_ASSIGN_OR_RETURN(const std::string target,
+                         table.RowForKey(key->cluster(), row, wanted, policy.is_sole_reader));
   SOTTO_RETURN_IF_ERROR(target == row ? table.Replace(row, before, wanted)
                                       : table.Replace(target, std::nullopt, wanted));
   return StoredKey{written, target, true, kek};

@@ -354,7 +354,8 @@ absl::Status Change::Attempt(SqlTransaction& transaction, Planner plan, std::str
   report_.as_they_were = slots_.size() - report_.changed;
   SOTTO_ASSIGN_OR_RETURN(
       const std::string row,
-      ChooseKeyRow(transaction, params_.cluster, rows_.row, slots_.back().wanted, params_.policy.is_sole_reader, has_tables_));
+      ChooseKeyRow(transaction, params_.cluster, rows_.row, slots_.back().wanted,
+                   params_.policy.is_sole_reader, has_tables_));
   if (row != rows_.row) report_.new_row = row;
   if (report_.changed == 0 && transaction.may_have_committed()) report_ = before;
   if (params_.dry_run || report_.changed == 0) return absl::OkStatus();

@@ -243,9 +243,12 @@ absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
                         UnknownKeyRule::kKeep};
   for (const KeyRow& key : from.rows.keys) write.known.insert(key.id);
   const auto write_to = [&](const std::string& row) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(held.row, ChooseKeyRow(target, params_.cluster, row, write.value, params_.is_sole_reader));
+    SOTTO_ASSIGN_OR_RETURN(
+        held.row, ChooseKeyRow(target, params_.cluster, row, write.value, params_.is_sole_reader));
     report_.row = held.row;
-    return WriteSystemsKey(target, held, {.generation_seen = from.rows.newest(), .is_sole_reader = params_.is_sole_reader}, write);
+    const KeyPolicy policy{.generation_seen = from.rows.newest(),
+                           .is_sole_reader = params_.is_sole_reader};
+    return WriteSystemsKey(target, held, policy, write);
   };
   if (!held.row_status.ok()) {
     // A row of the wrong shape is not ours to overwrite.

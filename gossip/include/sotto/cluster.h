@@ -74,7 +74,7 @@ struct MemberReply {
   Ran ran = Ran::kNo;
   // kNo: MESSAGE_REFUSED (the member does not serve the name), NOT_PERMITTED, MEMBER_UNKNOWN,
   //   MEMBER_UNREACHABLE, MEMBER_BUSY, MESSAGES_EXHAUSTED, MESSAGE_TOO_LARGE, CALL_INVALID,
-  //   MUST_NOT_BLOCK, NODE_NOT_READY, EVICTED, NAME_CONFLICT.
+  //   MUST_NOT_BLOCK, NODE_NOT_READY, EVICTED, NAME_CONFLICT, or CANCELLED after a stop.
   // kNo or kMaybe: MESSAGE_TIMEOUT. kMaybe: MESSAGE_UNCONFIRMED (it died, left or restarted).
   // kYes: the reply, or MESSAGE_FAILED. That has the kind and the message of the handler's error,
   //   or says that the handler threw or dropped the call, or that its node dropped the reply.

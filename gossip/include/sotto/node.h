@@ -18,8 +18,8 @@
 // waits for a callback or a `persist_boot` that runs, unless it is called from that callback. With
 // an io_context of the embedder's, destroy the node before the io_context.
 // In a forked child, calls fail with NODE_NOT_READY or return no data, and destructors do nothing.
-// Errors: statuses with codes; nothing throws. What a callback throws is caught, logged and counted.
-// No globals, no signal handlers, no output of its own.
+// Errors: statuses with codes; nothing throws. What a callback throws is logged and counted. No
+// globals, no signal handlers, no output of its own.
 #ifndef SOTTO_GOSSIP_INCLUDE_SOTTO_NODE_H_
 #define SOTTO_GOSSIP_INCLUDE_SOTTO_NODE_H_
 

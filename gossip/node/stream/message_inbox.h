@@ -39,7 +39,7 @@ class MessageInbox {
 
   bool is_open() const { return !receivers_->empty(); }
   const std::shared_ptr<MessageReceivers>& receivers() const { return receivers_; }
-  // Whether a message or call waits, besides one that this thread is handling. It runs on any thread.
+  // Whether a message or call waits, besides one that this thread is handling. Any thread may ask.
   bool HasWaiting() const;
   // Null: there is no room.
   Place Admit(const std::string& from, size_t bytes);

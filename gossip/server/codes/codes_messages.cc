@@ -1,4 +1,4 @@
-// Pages about messages, calls, user events, queries, pings and round-trip estimates. Sorted by code.
+// Pages about messages, calls, events, queries, pings and round-trip estimates. Sorted by code.
 #include "gossip/server/codes/code_pages_internal.h"
 
 namespace sotto::internal {
@@ -54,8 +54,8 @@ constexpr CodeInfo kMessagesPages[] = {
     {"MESSAGE_FAILED",
      "The message was delivered, but the receiving application failed to process it.",
      "The receiver's callback threw an exception. The message may have been partly processed. For "
-     "a "
-     "call, the handler may also have replied with an error, or the call or its reply was dropped.",
+     "a call, the handler may also have replied with an error, or the call or its reply was "
+     "dropped.",
      "Look for callback_threw in the receiver's log, and at its metric "
      "sotto_callback_exceptions_total."},
     {"MESSAGE_REFUSED", "The member does not accept direct messages, or does not serve this call.",
