@@ -574,6 +574,10 @@ size_t NodeInternals::CountQueryHandlers() const {
   return impl_->Run([](NodeParts& parts) { return parts.views.CountQueryHandlers(); });
 }
 
+absl::Status NodeInternals::ReplyUnhandled(const QueryId& query) {
+  return impl_->Run([&](NodeParts& parts) { return parts.events.Answer(query, std::nullopt); });
+}
+
 void NodeInternals::CancelWaits() {
   if (!impl_->fork().InChild()) impl_->CancelWaits();
 }

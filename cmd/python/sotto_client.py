@@ -98,6 +98,7 @@ class _AnswerFields(NamedTuple):
 class Answers(_AnswerFields):
     """The result of a query. It unpacks into the two fields above."""
     unanswered: tuple[str, ...] = ()  # members that received the query, but did not answer in time
+    unhandled: tuple[str, ...] = ()   # members without a handler; `answers` has b"" for them
 
 
 class Query(NamedTuple):
@@ -924,6 +925,7 @@ class Client:
                 answers[data["from"]] = base64.b64decode(data["payload_base64"])
         result = Answers(answers, data["data"]["silent"])
         result.unanswered = tuple(sorted(reached - answers.keys()))
+        result.unhandled = tuple(data["data"].get("unhandled", ()))  # COMPAT(0.10.0): it lacks this
         return result
 
     def queries(self, names: str | Iterable[str],

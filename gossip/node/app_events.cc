@@ -97,7 +97,7 @@ absl::StatusOr<Say> PrepareAppQuery(Protocol& protocol, Instant now, const Query
 }
 
 absl::StatusOr<Say> PrepareAppAnswer(Protocol& protocol, Instant now, const QueryId& query,
-                                     std::string_view payload) {
+                                     std::optional<std::string_view> payload) {
   Say say = protocol.PrepareAnswer(now, query, payload);
   if (say.result.verdict != SayVerdict::kOk) return StatusOfVerdict(say.result, "answer", {});
   return say;
@@ -126,7 +126,7 @@ absl::StatusOr<QueryId> AppEvents::Query(const QueryParams& params, QueryReplyCa
   return statement->hash;
 }
 
-absl::Status AppEvents::Answer(const QueryId& query, std::string_view payload) {
+absl::Status AppEvents::Answer(const QueryId& query, std::optional<std::string_view> payload) {
   if (context_.stopped()) return StatusOfVerdict({SayVerdict::kUnknown, {}, 0}, "answer", {});
   SOTTO_ASSIGN_OR_RETURN(const Say say,
                          PrepareAppAnswer(context_.protocol(), SteadyNow(), query, payload));

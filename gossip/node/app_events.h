@@ -7,6 +7,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -28,7 +29,7 @@ absl::StatusOr<Say> PrepareAppEvent(Protocol& protocol, Instant now, std::string
                                     std::string_view payload, bool coalesce);
 absl::StatusOr<Say> PrepareAppQuery(Protocol& protocol, Instant now, const QueryParams& params);
 absl::StatusOr<Say> PrepareAppAnswer(Protocol& protocol, Instant now, const QueryId& query,
-                                     std::string_view payload);
+                                     std::optional<std::string_view> payload);
 
 // The callbacks of a node's queries that have not ended.
 class OpenQueries {
@@ -53,7 +54,8 @@ class AppEvents {
   absl::Status SendEvent(std::string_view name, std::string_view payload, bool coalesce);
   absl::StatusOr<QueryId> Query(const QueryParams& params, QueryReplyCallback on_reply,
                                 QueryEndCallback on_end);
-  absl::Status Answer(const QueryId& query, std::string_view payload);
+  // Without a payload, the reply is marked as unhandled.
+  absl::Status Answer(const QueryId& query, std::optional<std::string_view> payload);
 
   void Perform(const QueryReplied& action);
   void Perform(const QueryEnded& action);

@@ -85,6 +85,8 @@ class NodeInternals {
   void ExpectMembersFor(std::chrono::milliseconds time);
   // The number of subscriptions with WatchOptions::answers_queries.
   size_t CountQueryHandlers() const;
+  // As Node::Answer, but it replies that nothing on this node handles the query.
+  absl::Status ReplyUnhandled(const QueryId& query);
   // Join, Leave, Send and Ping stop waiting, now and later, with NODE_NOT_READY.
   void CancelWaits();
 

@@ -10,9 +10,15 @@
 namespace sotto {
 
 void QueryResponder::Perform(const DeliverQuery& action) {
-  const std::optional<std::string> answer = AnswerOf(action.query);
-  if (!answer) return;
-  const absl::Status status = events_.Answer(action.query.id, *answer);
+  const ReceivedQuery& query = action.query;
+  absl::Status status;
+  if (IsShellQuery(query.name)) {
+    if (const auto answer = AnswerOf(query)) status = events_.Answer(query.id, *answer);
+  } else if (views_.HasQueryHandler()) {
+    views_.Enqueue(query);
+  } else {
+    status = events_.Answer(query.id, std::nullopt);
+  }
   if (status.ok()) return;
   context_.reporter().Log(LogLevel::kInfo, "answer_failed", {{"error", Describe(status)}});
 }
@@ -22,10 +28,7 @@ std::optional<std::string> QueryResponder::AnswerOf(const ReceivedQuery& query) 
   if (query.name == kEvictedQueryName) return trust_.AnswerRecordQuery(query);
   if (query.name == kAgentQueryName) return AnswerAgentQuery(query);
   if (query.name == kTopicGapQueryName) return std::string();
-  if (IsShellQuery(query.name)) return trust_.AnswerCertificateQuery(query);
-  if (!views_.HasQueryHandler()) return std::string();
-  views_.Enqueue(query);
-  return std::nullopt;
+  return trust_.AnswerCertificateQuery(query);
 }
 
 std::optional<std::string> QueryResponder::AnswerAgentQuery(const ReceivedQuery& query) {

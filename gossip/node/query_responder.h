@@ -40,7 +40,7 @@ class QueryResponder {
   void Perform(const DeliverQuery& action);
 
  private:
-  // Nothing if the answer follows later.
+  // The answer to an internal query. Nothing if it follows later.
   std::optional<std::string> AnswerOf(const ReceivedQuery& query);
   std::optional<std::string> AnswerAgentQuery(const ReceivedQuery& query);
 

@@ -187,7 +187,8 @@ Say Protocol::PrepareQuery(Instant now, const QueryRequest& request) {
   return router_->At(now).queries.PrepareQuery(request);
 }
 
-Say Protocol::PrepareAnswer(Instant now, const Hash256& query, std::string_view payload) {
+Say Protocol::PrepareAnswer(Instant now, const Hash256& query,
+                            std::optional<std::string_view> payload) {
   return router_->At(now).queries.PrepareAnswer(query, payload);
 }
 

@@ -196,8 +196,8 @@ class Protocol {
   Say PrepareEvent(Instant now, std::string_view name, std::string_view payload, bool coalesce);
   // Of all that match. QueryReplied and QueryEnded follow, under the statement's hash.
   Say PrepareQuery(Instant now, const QueryRequest& request);
-  // The answer to a DeliverQuery, once; an empty one says "nothing to say".
-  Say PrepareAnswer(Instant now, const Hash256& query, std::string_view payload);
+  // The answer to a DeliverQuery, once. Without a payload, it says that nothing handles the query.
+  Say PrepareAnswer(Instant now, const Hash256& query, std::optional<std::string_view> payload);
 
   // ---- queries over streams ---------------------------------------------------------------------
   // `from` requests the answer of `member` to a verified query.

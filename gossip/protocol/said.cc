@@ -55,7 +55,7 @@ struct SoundSaid {
   }
   bool operator()(const SaidAnswer& answer) const {
     return IsValidMemberName(answer.origin) && answer.payload.size() <= kAnswerBytesMax &&
-           (!answer.is_ack || answer.payload.empty());
+           answer.is_ack + answer.unhandled + !answer.payload.empty() <= 1;
   }
 };
 

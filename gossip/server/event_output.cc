@@ -81,8 +81,8 @@ void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query, bool program
   };
   const HandlerMessage message{query.from, query.name, query.payload};
   if (handlers_.OnQuery(message, deadline, answer) || program_answers) return;
-  // The empty answer keeps the querying node from waiting.
-  if (!responders_.Offer(query)) answer("");
+  // The reply keeps the querying node from waiting.
+  if (!responders_.Offer(query)) NodeInternals(agent.node()).ReplyUnhandled(query.id).IgnoreError();
 }
 
 }  // namespace sotto

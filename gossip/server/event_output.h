@@ -27,7 +27,7 @@ class EventOutput {
   void OnRecord(const LogRecord& record);
   void OnUserEvent(const UserEvent& event);
   // Responders get only a query that neither a handler nor the embedding program answers. If none
-  // of them wants it, it gets an empty answer.
+  // of them wants it, the node replies that it is unhandled.
   void OnQuery(Agent& agent, const ReceivedQuery& query, bool program_answers);
 
   EventRing& history() { return events_; }

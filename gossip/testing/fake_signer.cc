@@ -59,7 +59,7 @@ struct SaidSerializer {
   void operator()(const SaidAnswer& answer) const {
     out.append(answer.query.begin(), answer.query.end());
     Append(out, answer.origin);
-    out += answer.is_ack ? 'a' : '-';
+    out += answer.is_ack ? 'a' : (answer.unhandled ? 'u' : '-');
     Append(out, answer.payload);
   }
 };

@@ -413,11 +413,16 @@ class SimCluster::Impl {
     }
   }
 
-  // As on a real node, a query that no subscription handles gets an empty answer.
+  // As on a real node, a query that no subscription answers is unhandled.
   void RouteQuery(uint32_t node, const ReceivedQuery& query) {
     if (query.name == kTopicGapQueryName) return bus_.OnQuery(node, query);
-    if (!IsShellQuery(query.name) && members_[node]->HasQueryHandler()) return Put(node, query);
-    world_.Answer(node, query.id, {});
+    if (IsShellQuery(query.name)) {
+      world_.Answer(node, query.id, "");
+    } else if (members_[node]->HasQueryHandler()) {
+      Put(node, query);
+    } else {
+      world_.Answer(node, query.id, std::nullopt);
+    }
   }
 
   void Put(uint32_t node, WatchBody body) {

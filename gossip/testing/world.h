@@ -105,7 +105,7 @@ class World {
   bool SendEvent(uint32_t node, const std::string& name, const std::string& payload = {});
   // The query's id, or nothing if it may not be asked now. What comes of it: see WatchSaid.
   std::optional<Hash256> Query(uint32_t node, const QueryRequest& request);
-  bool Answer(uint32_t node, const Hash256& query, const std::string& payload);
+  bool Answer(uint32_t node, const Hash256& query, std::optional<std::string_view> payload);
   // A datagram of one application to another; false if it may not be sent now.
   bool SendDatagram(uint32_t node, const std::string& to, const std::string& payload);
   void SendLeaseDatagram(uint32_t node, const std::string& to, const std::string& payload);

@@ -35,7 +35,7 @@ std::optional<Hash256> World::Query(uint32_t index, const QueryRequest& request)
                      [&](Protocol& core, Instant now) { return core.PrepareQuery(now, request); });
 }
 
-bool World::Answer(uint32_t index, const Hash256& query, const std::string& payload) {
+bool World::Answer(uint32_t index, const Hash256& query, std::optional<std::string_view> payload) {
   const auto prepare = [&](Protocol& core, Instant now) {
     return core.PrepareAnswer(now, query, payload);
   };

@@ -195,6 +195,7 @@ struct SaidEncoder {
     out->set_origin(answer.origin);
     out->set_is_ack(answer.is_ack);
     out->set_payload(answer.payload);
+    out->set_unhandled(answer.unhandled);
   }
 };
 
@@ -237,7 +238,7 @@ bool DecodeSaid(const wire::StatementBody& body, StatementKind kind,
     *said = std::make_shared<const Said>(std::move(query));
   } else if (body.has_answer()) {
     const wire::SaidAnswer& in = body.answer();
-    SaidAnswer answer{{}, in.origin(), in.is_ack(), in.payload()};
+    SaidAnswer answer{{}, in.origin(), in.is_ack(), in.payload(), in.unhandled()};
     if (!CopyExactly(in.query(), &answer.query)) return false;
     *said = std::make_shared<const Said>(std::move(answer));
   }

@@ -214,7 +214,10 @@ class Recorder:
                 config.write(f'\n[[handler]]\non = ["{trigger}"]\n'
                              f'run = ["/bin/sh", "-c", "{self.save_variables(name)}"]\n')
         cluster.start("a")
-        cluster.add("b", "--join", cluster.data("a", "members")[0]["addresses"][0])
+        cluster.create("b", "--join", cluster.data("a", "members")[0]["addresses"][0])
+        with open(cluster.config("b"), "a") as config:
+            config.write('\n[[handler]]\non = ["query:load"]\nrun = ["/bin/true"]\n')
+        cluster.start("b")
         cluster.wait_for_members()
         for line in CHANGES:
             self.step(line)

@@ -266,6 +266,14 @@ class HandlersTest(HandlerCase):
         self.assert_runs("h", ["v1", "v2", "v3", "v4"])
 
 
+    def test_a_query_without_a_handler_is_answered_for_the_release(self):
+        self.cluster.host(0).programs = previous_programs()
+        self.cluster.form(with_tokens=True)
+        self.assertEqual(self.cluster.data(0, "query", "load")["answered"], 2)
+        asked = self.cluster.attempt(1, "query", "load")
+        self.assertEqual((asked.returncode, asked.stdout), (3, "n1 (empty answer)\n"))
+
+
 class BackendsTest(unittest.TestCase):
     def test_a_cut_off_node_keeps_the_backends_of_both_releases(self):
         cluster = self.enterContext(ServiceCluster(self.enterContext(temporary_directory()), 3))

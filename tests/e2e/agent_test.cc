@@ -195,7 +195,7 @@ TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
   const std::string token = Invite();
   SOTTO_ASSERT_OK(Restart(token));
   ASSERT_TRUE(BecomesMember()) << Views();
-  ASSERT_EQ(Sotto({"query", "load"}), 0) << output_;
+  ASSERT_EQ(Sotto({"query", "load", "--node", "app"}), 0) << output_;
   EXPECT_THAT(output_, testing::HasSubstr("from the program"));
 
   const std::string first_key = Key();

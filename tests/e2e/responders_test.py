@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import grp
+import json
 import os
 import signal
 import subprocess
@@ -68,12 +69,32 @@ class Responders(unittest.TestCase):
         queries.close()
         self.wait_for_answer("load", b"")
 
-    def test_the_cli_counts_empty_answers_separately(self):
+    def test_only_the_cli_treats_an_unhandled_reply_as_no_answer(self):
+        def ask(*words):
+            return self.cluster.attempt("a", "query", *words, "--timeout", f"{LONG_S}s")
+
         queries = self.app.queries("kind")
-        result = self.pool.submit(self.cluster.run, "a", "query", "kind", "--timeout", f"{LONG_S}s",
-                                  with_stderr=True)
-        self.app.answer(next(queries), "python")
-        self.assertIn("1 of 2 members answered, 1 sent an empty answer", result.result())
+        asked = self.pool.submit(ask, "kind")
+        self.app.answer(next(queries), "")
+        some = asked.result()
+        self.assertEqual((some.returncode, some.stdout), (3, "b (empty answer)\n"))
+        self.assertRegex(some.stderr, "1 of 2 members answered.*; no handler on: a")
+
+        asked = self.pool.submit(ask, "kind", "--node", "b")
+        self.app.answer(next(queries), "")
+        self.assertEqual(asked.result().returncode, 0)
+
+        none = ask("knid", "-o", "json")
+        self.assertEqual(none.returncode, 6)
+        whole = json.JSONDecoder().raw_decode(none.stdout)[0]
+        data = whole["data"]
+        self.assertEqual((whole["complete"], data["answered"], data["unhandled"]),
+                         (True, 2, ["a", "b"]))
+        self.assertEqual({(reply["ack"], reply["unhandled"]) for reply in data["replies"]},
+                         {(True, False), (False, True)})
+        self.assertIn("b\tunhandled\t\n", ask("knid", "-o", "tsv").stdout)
+        result = self.ask("knid").result()
+        self.assertEqual((result.answers, result.unhandled), ({"b": b""}, ("b",)))
 
     def test_bad_names_and_the_view_socket_are_refused(self):
         for names, code in (("_sotto/keys", "SAID_NAME_RESERVED"), ("_sotto/new", "SAID_NAME"),

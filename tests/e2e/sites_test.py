@@ -49,9 +49,9 @@ class SitesTest(unittest.TestCase):
         with self.subTest("doctor"):
             self.assertNotIn("firewall", cluster.run("n3", "doctor", with_stderr=True))
         with self.subTest("query"):
-            answers = cluster.run("n3", "query", "anything")
+            replies = cluster.attempt("n3", "-o", "tsv", "query", "anything").stdout
             for name in cluster.names:
-                self.assertIn(name, answers)
+                self.assertIn(f"{name}\tunhandled", replies)
         for name in cluster.names:
             self.assertNotIn("member_died", cluster.log(name))
 

@@ -122,8 +122,9 @@ def join_and_rotate(catalogd: str, released: Programs) -> None:
         cluster.run("catalog", "keys", "rotate", "--yes")
         wait_for("both nodes use the new key",
                  lambda: old_key != key_of("released") == key_of("catalog"))
-        cluster.run("released", "query", "catalog", "colour=green")
-        if "green" not in (answer := cluster.run("released", "query", "catalog", "colour")):
+        ask = ("query", "--node", "catalog", "catalog")
+        cluster.run("released", *ask, "colour=green")
+        if "green" not in (answer := cluster.run("released", *ask, "colour")):
             raise Failure(f"after the rotation, the catalog answers:\n{answer}")
         if code := cluster.stop("catalog"):
             raise Failure(f"catalogd exited with {code}:\n{cluster.log_tails()}")

@@ -229,7 +229,7 @@ class LockTest(WaitingTest):
             self.assertEqual(len(Client(cluster.socket_path("x"), LIMIT_S).members()), 1)
         self.assertIn(b"API_BUSY", connection.recv(9000))
         self.assertRegex(cluster.run("x", "lock", "ls"), "job +x")
-        cluster.run("x", "query", "load")
+        self.assertIn("x\tunhandled", cluster.attempt("x", "-o", "tsv", "query", "load").stdout)
 
     def test_a_killed_command_is_not_released(self):
         done = self.sotto("a", "lock", "crashed", "--ttl", "20s", "--", "sh", "-c", "kill -9 $$")

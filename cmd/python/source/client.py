@@ -83,6 +83,7 @@ class Client:
                 answers[data["from"]] = base64.b64decode(data["payload_base64"])
         result = Answers(answers, data["data"]["silent"])
         result.unanswered = tuple(sorted(reached - answers.keys()))
+        result.unhandled = tuple(data["data"].get("unhandled", ()))  # COMPAT(0.10.0): it lacks this
         return result
 
     def queries(self, names: str | Iterable[str],

@@ -70,6 +70,7 @@ class _AnswerFields(NamedTuple):
 class Answers(_AnswerFields):
     """The result of a query. It unpacks into the two fields above."""
     unanswered: tuple[str, ...] = ()  # members that received the query, but did not answer in time
+    unhandled: tuple[str, ...] = ()   # members without a handler; `answers` has b"" for them
 
 
 class Query(NamedTuple):

@@ -110,7 +110,7 @@ class Cluster {
   virtual absl::StatusOr<QueryId> Query(QueryParams params, QueryReplyCallback on_reply,
                                         QueryEndCallback on_end) = 0;
   // Answers the ReceivedQuery with this id, once. It needs a subscription with
-  // WatchOptions::answers_queries; a member that has no query handler sends an empty answer.
+  // WatchOptions::answers_queries; a member that has no query handler replies with `unhandled`.
   // QUERY_UNKNOWN: it was answered, or has ended. ANSWER_TOO_LARGE: over 1 KiB, or one datagram.
   virtual absl::Status Answer(const QueryId& query, std::string_view payload) = 0;
   // Queues up to 1 MiB for one member. Messages arrive over TLS, in order and at most once. If the

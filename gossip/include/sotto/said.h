@@ -97,7 +97,8 @@ struct SaidAnswer {
   QueryKey query{};
   std::string origin;  // who asked
   bool is_ack = false;
-  std::string payload;  // empty for an ack
+  std::string payload;     // empty for an ack
+  bool unhandled = false;  // as in QueryReply
   friend bool operator==(const SaidAnswer&, const SaidAnswer&) = default;
 };
 
@@ -147,6 +148,9 @@ struct QueryReply {
   std::string from;
   bool is_ack = false;
   std::string payload;
+  // The member has nothing that answers this query, so the payload is empty. A member of 0.10.0
+  // never sets it.
+  bool unhandled = false;
 };
 
 struct QuerySummary {
@@ -155,6 +159,8 @@ struct QuerySummary {
   size_t answered = 0;              // of these, who answered
   std::vector<std::string> silent;  // the others, sorted
   bool timed_out = false;           // not all answered in time
+  // The members whose reply was `unhandled`, sorted. `answered` includes them.
+  std::vector<std::string> unhandled{};
 };
 
 // What a query asks, as the core takes it.

@@ -181,10 +181,9 @@ void Queries::OnQuerySigned(const StatementRef& statement) {
   EndQueries();
 }
 
-void Queries::OnReply(const QueryKey& query, std::string_view from, bool is_ack,
-                      std::string payload) {
+void Queries::OnReply(std::string_view from, SaidAnswer answer) {
   Hash256 id;
-  switch (own_.Hear(query, from, is_ack, &id)) {
+  switch (own_.Hear(answer.query, from, answer.is_ack, &id, answer.unhandled)) {
     case OwnQueries::Heard::kLate:
       ++host_.counters().replies_late;
       return;
@@ -199,7 +198,8 @@ void Queries::OnReply(const QueryKey& query, std::string_view from, bool is_ack,
       break;
   }
   ++host_.counters().replies_heard;
-  host_.Output(QueryReplied{id, {std::string(from), is_ack, std::move(payload)}});
+  host_.Output(QueryReplied{
+      id, {std::string(from), answer.is_ack, std::move(answer.payload), answer.unhandled}});
   EndQueries();
 }
 
@@ -273,10 +273,10 @@ void Queries::Deliver(const StatementRef& statement, Instant deadline) {
     return;
   }
   const bool acks = query.acks && !IsShellQuery(query.name);
+  SaidAnswer ack{KeyOfQuery(statement->hash), statement->signer, true, {}};
   if (acks && statement->signer == host_.self().name()) {
-    OnReply(KeyOfQuery(statement->hash), statement->signer, true, {});
+    OnReply(statement->signer, std::move(ack));
   } else if (acks) {
-    SaidAnswer ack{KeyOfQuery(statement->hash), statement->signer, true, {}};
     host_.Output(SignStatement{gate_.Draft(StatementKind::kAnswer, std::move(ack))});
   }
   host_.Output(DeliverQuery{{statement->signer, query.name, query.payload, statement->hash,
@@ -285,17 +285,17 @@ void Queries::Deliver(const StatementRef& statement, Instant deadline) {
 
 // ---- answers ------------------------------------------------------------------------------------
 
-Say Queries::PrepareAnswer(const Hash256& query, std::string_view payload) {
+Say Queries::PrepareAnswer(const Hash256& query, std::optional<std::string_view> payload) {
   const QueryKey key = KeyOfQuery(query);
   HeardQueries::Open* open = received_.Find(host_.now(), key);
   if (!open || open->answered) return {{SayVerdict::kUnknown}, {}};
-  SaidAnswer answer{key, open->query->signer, false, std::string(payload)};
-  const SayResult may = gate_.MaySend(answer, payload.size());
+  SaidAnswer answer{key, open->query->signer, false, std::string(payload.value_or("")), !payload};
+  const SayResult may = gate_.MaySend(answer, answer.payload.size());
   if (may.verdict != SayVerdict::kOk) return {may, {}};
   open->answered = true;
   if (answer.origin == host_.self().name()) {
     received_.Close(key);
-    OnReply(key, answer.origin, false, std::move(answer.payload));
+    OnReply(host_.self().name(), std::move(answer));
     return {};
   }
   return {{}, gate_.Draft(StatementKind::kAnswer, std::move(answer))};
@@ -338,7 +338,7 @@ void Queries::OnAnswer(const StatementRef& statement, const MemberEntry* source)
       host_.Send(*sender, AnswerReceipt{PrefixOf(statement->hash)});
     }
     if (sender && sender == source) fallback_.DropRoute(sender->name);
-    return OnReply(answer.query, statement->signer, answer.is_ack, answer.payload);
+    return OnReply(statement->signer, answer);
   }
   // Only an answer that came from its signer is relayed, so it travels one hop at most.
   MemberEntry* origin = host_.members().FindLiving(answer.origin);
@@ -390,7 +390,7 @@ void Queries::OnStreamAnswer(std::string_view peer, const StatementRef& statemen
     return;
   }
   fallback_.OnStreamAnswer(statement->signer, peer);
-  OnReply(answer->query, statement->signer, answer->is_ack, answer->payload);
+  OnReply(statement->signer, *answer);
 }
 
 }  // namespace sotto

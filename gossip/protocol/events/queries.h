@@ -9,6 +9,7 @@
 #define SOTTO_GOSSIP_PROTOCOL_EVENTS_QUERIES_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -25,7 +26,7 @@ class Queries final : public Extension {
   Queries(const ExtensionHost& host, UserMessageGate& gate);
 
   Say PrepareQuery(const QueryRequest& request);
-  Say PrepareAnswer(const Hash256& query, std::string_view payload);
+  Say PrepareAnswer(const Hash256& query, std::optional<std::string_view> payload);
 
   // As the Protocol methods for queries over streams.
   StreamQueryStep OnStreamQuery(std::string_view peer, const StatementRef& query,
@@ -50,7 +51,7 @@ class Queries final : public Extension {
   // Queues this node's or another member's query for gossip.
   void Gossip(const StatementRef& statement);
   void OnQuerySigned(const StatementRef& statement);
-  void OnReply(const QueryKey& query, std::string_view from, bool is_ack, std::string payload);
+  void OnReply(std::string_view from, SaidAnswer answer);
   void ResendQueries();
   void EndQueries();
   void OnQuery(const StatementRef& statement, const MemberEntry* source);

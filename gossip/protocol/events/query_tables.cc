@@ -13,6 +13,7 @@ namespace {
 constexpr int kSilent = 0;
 constexpr int kAcked = 1;
 constexpr int kAnswered = 2;
+constexpr int kUnhandled = 3;  // also counts as answered
 
 }  // namespace
 
@@ -32,7 +33,7 @@ void OwnQueries::Open(Instant now, const StatementRef& query, std::vector<std::s
 }
 
 OwnQueries::Heard OwnQueries::Hear(const QueryKey& query, std::string_view from, bool is_ack,
-                                   Hash256* id) {
+                                   Hash256* id, bool unhandled) {
   const auto it = open_.find(query);
   if (it == open_.end()) return Heard::kLate;
   const auto member = it->second.members.find(from);
@@ -41,7 +42,7 @@ OwnQueries::Heard OwnQueries::Hear(const QueryKey& query, std::string_view from,
   if (member->second >= state) return Heard::kDuplicate;
   if (member->second == kSilent) ++it->second.acked;
   if (!is_ack) ++it->second.answered;
-  member->second = state;
+  member->second = unhandled ? kUnhandled : state;
   *id = it->second.query->hash;
   return is_ack ? Heard::kAck : Heard::kAnswer;
 }
@@ -53,6 +54,7 @@ QuerySummary OwnQueries::SummaryOf(const Query& query) {
   summary.answered = query.answered;
   for (const auto& [name, state] : query.members) {
     if (state == kSilent) summary.silent.push_back(name);
+    if (state == kUnhandled) summary.unhandled.push_back(name);
   }
   summary.timed_out = query.answered < query.members.size();
   return summary;
@@ -66,7 +68,7 @@ bool OwnQueries::AwaitsAnswer(const Hash256& query, std::string_view member) con
   const auto open = open_.find(KeyOfQuery(query));
   if (open == open_.end()) return false;
   const auto asked = open->second.members.find(member);
-  return asked != open->second.members.end() && asked->second != kAnswered;
+  return asked != open->second.members.end() && asked->second < kAnswered;
 }
 
 std::vector<OwnQueries::Ended> OwnQueries::TakeEnded(Instant now) {

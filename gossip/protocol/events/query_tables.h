@@ -61,7 +61,8 @@ class OwnQueries {
   void Open(Instant now, const StatementRef& query, std::vector<std::string> expected,
             Instant ends_at, Duration again_after);
   // An ack or answer of `from`; `*id` is the query's where it was expected.
-  Heard Hear(const QueryKey& query, std::string_view from, bool is_ack, Hash256* id);
+  Heard Hear(const QueryKey& query, std::string_view from, bool is_ack, Hash256* id,
+             bool unhandled = false);
   // The members that have not replied to this open query.
   std::vector<std::string> Silent(const Hash256& query) const;
   bool AwaitsAnswer(const Hash256& query, std::string_view member) const;
@@ -79,7 +80,7 @@ class OwnQueries {
     Instant again_at;
     Duration again_after;
     std::string asked_last;                           // of those asked again
-    std::map<std::string, int, std::less<>> members;  // 0 silent, 1 has acked, 2 has answered
+    std::map<std::string, int, std::less<>> members;  // the states in query_tables.cc
     size_t acked = 0, answered = 0;
   };
   static QuerySummary SummaryOf(const Query& query);

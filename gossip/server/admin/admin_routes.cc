@@ -755,7 +755,8 @@ absl::StatusOr<QueryParams> QueryParamsOf(const ApiRequest& request) {
 }
 
 std::string QueryReplyEvent(const QueryReply& reply) {
-  const api::QueryReply out{reply.from, reply.is_ack, api::EncodePayload(reply.payload)};
+  const api::QueryReply out{reply.from, reply.is_ack, api::EncodePayload(reply.payload),
+                            reply.unhandled};
   return ServerEvent("reply", api::JsonLine(api::ToJson(out)));
 }
 
@@ -767,7 +768,8 @@ std::string QueryEndEvent(const AdminBackend& backend, const QueryParams& params
                                          .acked = outcome.acked,
                                          .answered = outcome.answered,
                                          .silent = outcome.silent,
-                                         .timed_out = outcome.timed_out},
+                                         .timed_out = outcome.timed_out,
+                                         .unhandled = outcome.unhandled},
                                         outcome.silent.empty()));
 }
 

@@ -130,10 +130,11 @@ SOTTO_MESSAGE(Resync, "resync", SOTTO_FIELD(since));
 SOTTO_MESSAGE(EventSent, "", SOTTO_FIELD(name), SOTTO_FIELD(payload_bytes));
 
 SOTTO_MESSAGE(QueryReply, "reply", SOTTO_FIELD(from), SOTTO_FIELD(ack),
-              SOTTO_FIELD(content, kInline));
+              SOTTO_FIELD(content, kInline), SOTTO_FIELD(unhandled, kOptional));
 
 SOTTO_MESSAGE(QuerySummary, "", SOTTO_FIELD(name), SOTTO_FIELD(expected), SOTTO_FIELD(acked),
-              SOTTO_FIELD(answered), SOTTO_FIELD(silent), SOTTO_FIELD(timed_out));
+              SOTTO_FIELD(answered), SOTTO_FIELD(silent), SOTTO_FIELD(timed_out),
+              SOTTO_FIELD(unhandled, kOptional));
 
 SOTTO_MESSAGE(Ping, "", SOTTO_FIELD(member), SOTTO_FIELD(udp_s), SOTTO_FIELD(tcp_s),
               SOTTO_FIELD(tls_group, kOmitIfEmpty));

@@ -310,6 +310,7 @@ struct QueryReply {
   std::string from;
   bool ack = false;
   Payload content;
+  bool unhandled = false;
   static const Type& Describe();
 };
 
@@ -320,6 +321,7 @@ struct QuerySummary {
   uint64_t answered = 0;
   Strings silent;
   bool timed_out = false;
+  Strings unhandled;  // `answered` includes them
   static const Type& Describe();
 };
 

@@ -62,7 +62,7 @@ constexpr CodeInfo kHandlersPages[] = {
     {"PING_UNANSWERED", "The member did not reply over UDP or TCP.",
      "Its daemon or host is down, or the network between the two nodes is broken.",
      "Check `sotto members show NAME` and `sotto reach`."},
-    {"QUERY_UNANSWERED", "No member responded to the query.",
+    {"QUERY_UNANSWERED", "No member answered the query.",
      "No member matches the filter, has a handler for the query, or is reachable.",
      "Check `sotto members`, `sotto reach`, and the [[handler]] sections on the queried members."},
     {"query", "This node received a query.",

@@ -179,15 +179,12 @@ TEST_F(Golden, ARepeatableOptionDoesNotTakeTheNextArgument) {
       << daemon_.requests().back().body;
 }
 
-TEST_F(Golden, AQueryThatNobodyHasAnythingToSayToIsTold) {
+TEST_F(Golden, AnEmptyReplyWithoutTheUnhandledMarkIsAnAnswer) {
   FakeDaemon daemon(dir_.File("q"));
   daemon.AnswerStream("POST /v1/query", {Reply("gw-1", false, ""), Summary(1, 1, 1, "")});
-  const RunResult result = RunSotto({"--target", dir_.File("q"), "query", "laod"});
+  const RunResult result = RunSotto({"--target", dir_.File("q"), "query", "flush"});
   EXPECT_EQ(result.exit, 0);
-  EXPECT_NE(result.err.find("has no handler for"), std::string::npos) << result.err;
-  daemon.AnswerStream("POST /v1/query", {Reply("gw-1", false, "0.31"), Summary(1, 1, 1, "")});
-  const RunResult said = RunSotto({"--target", dir_.File("q"), "query", "load"});
-  EXPECT_EQ(said.err.find("has no handler for"), std::string::npos) << said.err;
+  EXPECT_NE(result.err.find("1 of 1 member answered"), std::string::npos) << result.err;
 }
 
 TEST_F(Golden, AQueryEndsWithTheCodeOfItsOutcome) {

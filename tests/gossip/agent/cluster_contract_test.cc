@@ -158,7 +158,8 @@ class ClusterContract : public ::testing::TestWithParam<std::string> {
     return n0().Query(
         {.name = name, .payload = "disk", .filter = filter, .timeout = kPatience},
         [this](const QueryReply& reply) {
-          if (!reply.is_ack) Record(reply.from, "=", reply.payload);
+          if (!reply.is_ack)
+            Record(reply.from, reply.unhandled ? " unhandled" : "=", reply.payload);
         },
         [this](const QuerySummary& end) { Record(end.answered, " of ", end.expected); });
   }
@@ -253,10 +254,10 @@ TEST_P(ClusterContract, AQueryGetsTheHandlersAnswerOrAnEmptyOne) {
       {.answers_queries = true});
   EXPECT_THAT(Ask("a b"), HasCode("QUERY_INVALID"));
   SOTTO_ASSERT_OK(Ask("usage"));
-  EXPECT_THAT(Take(3), UnorderedElementsAre("n0=", "n1=disk full", "2 of 2"));
+  EXPECT_THAT(Take(3), UnorderedElementsAre("n0 unhandled", "n1=disk full", "2 of 2"));
   handler.reset();
   SOTTO_ASSERT_OK(Ask("usage", {.names = {"n1"}}));
-  EXPECT_THAT(Take(2), ElementsAre("n1=", "1 of 1"));
+  EXPECT_THAT(Take(2), ElementsAre("n1 unhandled", "1 of 1"));
 }
 
 TEST_P(ClusterContract, AMessageGoesToEachReceiverOrIsRefused) {

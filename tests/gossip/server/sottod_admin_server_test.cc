@@ -350,9 +350,12 @@ TEST_F(AdminServerTest, AQueryIsAnsweredPieceByPiece) {
   EXPECT_TRUE(http.WaitForEnd());
   const std::vector<std::string> pieces = Pieces(http.input());
   ASSERT_EQ(pieces.size(), 4u) << http.input();
-  EXPECT_EQ(pieces[0], R"(reply {"from":"gw-2","ack":true,"payload":"","payload_base64":""})");
+  EXPECT_EQ(
+      pieces[0],
+      R"(reply {"from":"gw-2","ack":true,"payload":"","payload_base64":"","unhandled":false})");
   EXPECT_EQ(pieces[1],
-            R"(reply {"from":"gw-2","ack":false,"payload":"now?","payload_base64":"bm93Pw=="})");
+            R"(reply {"from":"gw-2","ack":false,"payload":"now?","payload_base64":"bm93Pw==",)"
+            R"("unhandled":false})");
   EXPECT_THAT(pieces[3], testing::StartsWith("summary {"));
   EXPECT_EQ(CheckAnswer(pieces[3].substr(8)), "");
   EXPECT_THAT(pieces[3], HasSubstr(R"("complete":false)"));

@@ -127,6 +127,8 @@ TEST_F(StatementSaidTest, WhatCannotBeIsNotSignedAndNotTaken) {
   EXPECT_TRUE(refused(SaidQuery{"q", "", 1, 1, {}, true, 6}));
   EXPECT_TRUE(refused(SaidAnswer{{}, "no name!", false, ""}));
   EXPECT_TRUE(refused(SaidAnswer{{}, "gw-2", true, "an ack with a payload"}));
+  EXPECT_TRUE(refused(SaidAnswer{{}, "gw-2", false, "unhandled with a payload", true}));
+  EXPECT_TRUE(refused(SaidAnswer{{}, "gw-2", true, "", true}));
   EXPECT_TRUE(refused(SaidAnswer{{}, "gw-2", false, std::string(1'025, 'x')}));
 
   const auto no_change = [](wire::StatementBody&) {};

@@ -67,13 +67,9 @@ class Asking {
   int Finish(const std::string& name) {
     const api::QuerySummary& data = summary_.data;
     const uint64_t expected = data.expected;
-    const uint64_t answered = data.answered;
+    const uint64_t unhandled = std::min<uint64_t>(data.unhandled.size(), data.answered);
+    const uint64_t answered = data.answered - unhandled;
     PrintSummary(data, expected, answered);
-    if (answered > 0 && empty_answers_ == answered) {
-      context_.Note(
-          "note: all answers were empty. A member also sends an empty answer if it has no handler "
-          "for this query name, and no application answers it.");
-    }
     if (answered == expected && expected > 0) return kExitOk;
     if (answered > 0) return kExitPartial;
     Complaint complaint{
@@ -83,14 +79,18 @@ class Asking {
             ? "no member matches --node and --tag for the query \"" + name + "\""
             : "none of " + Plural(expected, "member") + " answered the query \"" + name + "\"",
         {}};
-    if (data.acked > 0) {
-      complaint.Add("state",
-                    std::to_string(data.acked) + " of them received the query but sent no answer.");
+    if (unhandled > 0) {
+      complaint.Add("state", "Nothing handles this query on " + Plural(unhandled, "member") + ".");
+      complaint.Add("do", "Check the query's name, or add a handler for \"query:" + name + "\".");
+    }
+    if (data.acked > unhandled) {
+      complaint.Add("state", std::to_string(data.acked - unhandled) +
+                                 " of them received the query but sent no answer.");
       complaint.Add("do",
                     "Check the handler or the application that answers this query on those "
                     "members. If it is slow, use a longer --timeout.");
-      if (data.acked >= expected) return context_.Fail(complaint);
     }
+    if (data.acked > 0 && data.acked >= expected) return context_.Fail(complaint);
     return context_.Fail(complaint.Add("do",
                                        "Run `sotto members` to see which members are alive, and "
                                        "`sotto reach` to find blocked links."));
@@ -104,7 +104,7 @@ class Asking {
     const std::string& from = reply.from;
     const bool ack = reply.ack;
     (ack ? acked_ : answered_).insert(from);
-    if (!ack && ShownPayload(reply.content).empty()) ++empty_answers_;
+    const char* const kind = ack ? "ack" : (reply.unhandled ? "unhandled" : "answer");
     switch (context_.format()) {
       case Format::kJson:
         replies_.push_back(raw);
@@ -113,14 +113,14 @@ class Asking {
         context_.out() << JsonLine(raw) << '\n';
         break;
       case Format::kTsv:
-        context_.out() << EscapeTsv(from) << '\t' << (ack ? "ack" : "answer") << '\t'
+        context_.out() << EscapeTsv(from) << '\t' << kind << '\t'
                        << EscapeTsv(api::DecodePayload(reply.content)) << '\n';
         break;
       case Format::kTable:
       case Format::kWide: {
         std::string text = ShownPayload(reply.content);
         if (text.empty()) text = " (empty answer)";
-        if (!ack) context_.out() << Escape(from + text) << '\n';
+        if (!ack && !reply.unhandled) context_.out() << Escape(from + text) << '\n';
         if (ack && context_.format() == Format::kWide) {
           context_.out() << Escape(from) << " received the query\n";
         }
@@ -138,11 +138,9 @@ class Asking {
     } else if (context_.format() == Format::kJsonl) {
       context_.out() << JsonLine(summary_.json) << '\n';
     } else if (context_.format() != Format::kTsv && expected > 0) {
-      // A node with nothing to answer the query sends an empty answer.
-      std::string text = std::to_string(answered - std::min(answered, empty_answers_)) + " of " +
-                         Plural(expected, "member") + " answered, ";
-      if (empty_answers_ > 0) text += std::to_string(empty_answers_) + " sent an empty answer, ";
-      text += std::to_string(data.acked) + " confirmed receipt";
+      std::string text = std::to_string(answered) + " of " + Plural(expected, "member") +
+                         " answered, " + std::to_string(data.acked) + " confirmed receipt";
+      if (!data.unhandled.empty()) text += "; no handler on: " + JoinWords(data.unhandled);
       std::vector<std::string> heard_only;
       for (const std::string& name : acked_) {
         if (!answered_.contains(name)) heard_only.push_back(name);
@@ -157,7 +155,6 @@ class Asking {
   Context& context_;
   json::array replies_;
   std::set<std::string> acked_, answered_;
-  uint64_t empty_answers_ = 0;
   api::Response<api::QuerySummary> summary_;
 };
 
@@ -185,10 +182,13 @@ absl::StatusOr<int> RunQuery(Context& context, const QueryFlags& flags) {
 
 void AddQuery(Verb& root) {
   const auto flags = std::make_shared<QueryFlags>();
-  Verb verb = root.Sub("query", "Send a query to members and print their answers")
-                  .Details(
-                      "The exit status is 0 if all queried members answered, 3 if only some did, "
-                      "and 6 if none did. An empty answer counts as an answer.");
+  Verb verb =
+      root.Sub("query", "Send a query to members and print their answers")
+          .Details(
+              "The exit status is 0 if all queried members answered, 3 if only some did, "
+              "and 6 if none did. A handler's empty output is an answer. A member without a "
+              "handler or an application for the query has not answered, so use --node or "
+              "--tag to ask only the members that have one.");
   verb.Word("NAME", &flags->name, true,
             "Name of the query; a handler for \"query:NAME\" or an application answers it")
       .Word("PAYLOAD", &flags->payload, false,

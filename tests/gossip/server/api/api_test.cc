@@ -72,7 +72,7 @@ TEST(ApiWriter, DistinguishesNullFromAbsent) {
   EXPECT_EQ(JsonLine(ToJson(Invitation{.token = "t", .uses = 1, .valid_s = 60})),
             R"({"token":"t","uses":1,"valid_s":60,"name":"","group":null,"ephemeral_s":null})");
   EXPECT_EQ(JsonLine(ToJson(QueryReply{.from = "a", .content = EncodePayload("\xff")})),
-            R"({"from":"a","ack":false,"payload":null,"payload_base64":"/w=="})");
+            R"({"from":"a","ack":false,"payload":null,"payload_base64":"/w==","unhandled":false})");
   EXPECT_FALSE(ToJson(Event()).as_object().contains("payload"));
 }
 
