@@ -15,9 +15,10 @@ constexpr CodeInfo kHandlersPages[] = {
      "The file is not executable, or the user cannot access a parent directory.",
      "Run `chmod +x PATH`, and check the parent directories with `namei -l PATH`."},
     {"HANDLER_NOT_STARTED", "The node cannot start the handler program.",
-     "The interpreter in the script's #! line is missing, the binary is for another architecture, "
-     "or the process limit was reached.",
-     "Run the program manually as the node's user, and check the process limit with `ulimit -u`."},
+     "The script has CRLF line ends or no #! line, its interpreter is missing, the binary is for "
+     "another architecture, or the process limit was reached.",
+     "Run `sotto config check`. Then run the program manually as the node's user, and check the "
+     "process limit with `ulimit -u`."},
     {"HANDLER_OUTPUT_TOO_LONG", "A query handler's output is too long to send as a response.",
      "Responses are limited to 1024 bytes. Longer output is rejected, not truncated.",
      "Make the handler print less, or print a path or URL that leads to the full result."},

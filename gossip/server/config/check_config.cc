@@ -284,7 +284,13 @@ class Checker {
     for (const HandlerConfig& handler : config_.handlers) {
       const std::string& program = handler.run.front();
       const absl::Status status = CheckProgram(program, ServiceOwner(config_));
-      if (status.ok()) continue;
+      if (status.ok()) {
+        const absl::Status script = CheckScriptStart(program);
+        if (script.ok()) continue;
+        findings_.push_back({FindingLevel::kWarning, ErrorCode(script), handler.origin,
+                             absl::StrCat("handler: run: ", script.message()), ""});
+        continue;
+      }
       const std::string code = ErrorCode(status);
       findings_.push_back({FindingLevel::kError, code, handler.origin,
                            absl::StrCat("handler: run: ", std::string(status.message())),

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <climits>
 #include <cstdlib>
@@ -16,7 +17,9 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "gossip/base/descriptor.h"
 #include "gossip/base/edit_distance.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/schema.h"
 #include "sotto/coded_error.h"
@@ -177,6 +180,31 @@ absl::StatusOr<std::string> ResolveProgram(const std::string& path,
 
 absl::Status CheckProgram(const std::string& path, std::optional<uid_t> also_owner) {
   return ResolveProgram(path, also_owner).status();
+}
+
+absl::Status CheckScriptStart(const std::string& path) {
+  std::array<char, 256> buffer;  // the kernel reads no more
+  const Descriptor file(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  const ssize_t size = file.ok() ? read(file.get(), buffer.data(), buffer.size()) : -1;
+  if (size < 0) return absl::OkStatus();
+  const std::string_view start(buffer.data(), static_cast<size_t>(size));
+  const auto fault = [&path](const char* text) {
+    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kHandlerNotStarted,
+                        absl::StrCat(path, ": ", text));
+  };
+  if (start.starts_with("\xef\xbb\xbf") || start.starts_with("\xff\xfe")) {
+    return fault(
+        "the script begins with a byte order mark instead of a #! line. Save it as UTF-8 "
+        "without that mark");
+  }
+  if (start.contains('\0')) return absl::OkStatus();  // a binary
+  if (!start.starts_with("#!")) {
+    return fault(
+        "the script has no #! line. Make its first line name the interpreter, such as "
+        "#!/bin/sh");
+  }
+  if (!start.substr(0, start.find('\n')).ends_with('\r')) return absl::OkStatus();
+  return fault("the script has CRLF line ends. Convert them to LF, for example with dos2unix");
 }
 
 std::string ToToml(const std::vector<HandlerConfig>& handlers) {

@@ -59,6 +59,10 @@ absl::Status CheckProgram(const std::string& path, std::optional<uid_t> also_own
 absl::StatusOr<std::string> ResolveProgram(const std::string& path,
                                            std::optional<uid_t> also_owner = std::nullopt);
 
+// HANDLER_NOT_STARTED if the program is a text whose first line is no valid `#!` line. That is no
+// reason to refuse it, because an interpreter or binfmt_misc may accept it.
+absl::Status CheckScriptStart(const std::string& path);
+
 // All of them as one TOML value, for `config show` and for comparing.
 std::string ToToml(const std::vector<HandlerConfig>& handlers);
 

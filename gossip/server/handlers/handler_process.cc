@@ -16,8 +16,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/subprocess.h"
+#include "gossip/server/config/handlers.h"
 #include "sotto/coded_error.h"
 
 namespace sotto {
@@ -271,7 +273,18 @@ void StopSignal::Stop() {
 }
 
 ProgramResult RunProgram(const ProgramRun& run, const StopSignal& stop) {
-  return Run(run, stop).Do();
+  ProgramResult result = Run(run, stop).Do();
+  const std::string code = ErrorCode(result.status);
+  if (code != codes::kHandlerNotStarted && code != codes::kHandlerFailed) return result;
+  const absl::Status script =
+      CheckScriptStart(run.program.empty() ? run.argv.front() : run.program);
+  if (script.ok()) return result;
+  // With `#!/usr/bin/env NAME`, a script that has CRLF line ends starts, and then fails.
+  result.status = code == codes::kHandlerNotStarted
+                      ? script
+                      : AdvisedError(result.status.code(), code,
+                                     absl::StrCat(result.status.message(), "; ", script.message()));
+  return result;
 }
 
 }  // namespace sotto

@@ -158,6 +158,27 @@ TEST_F(HandlerTest, HowItEndedIsTold) {
   EXPECT_THAT(RunProgram(missing, stop_).status, HasCode("HANDLER_NOT_STARTED"));
 }
 
+TEST_F(HandlerTest, AFailedRunNamesTheFaultOfAScriptsFirstLine) {
+  const ProgramRun run = Of("");
+  const struct {
+    const char* text;
+    const char* code;
+    const char* fault;
+  } rows[] = {{"#!/bin/sh\r\ntrue\r\n", "HANDLER_NOT_STARTED", "CRLF"},
+              {"#!/usr/bin/env sh\r\ntrue\r\n", "HANDLER_FAILED", "CRLF"},
+              {"true\n", "HANDLER_NOT_STARTED", "no #! line"},
+              {"", "HANDLER_NOT_STARTED", "no #! line"},
+              {"\xef\xbb\xbf#!/bin/sh\n", "HANDLER_NOT_STARTED", "byte order mark"}};
+  for (const auto& row : rows) {
+    std::ofstream(run.argv[0]) << row.text;
+    const absl::Status status = RunProgram(run, stop_).status;
+    EXPECT_THAT(status, HasCode(row.code));
+    EXPECT_THAT(std::string(status.message()), HasSubstr(row.fault));
+  }
+  SOTTO_EXPECT_OK(CheckScriptStart(Script("good", "printf 'a\r\n'")));
+  SOTTO_EXPECT_OK(CheckScriptStart("/bin/sh"));
+}
+
 TEST_F(HandlerTest, ALostExitStatusIsAFailure) {
   const auto before = signal(SIGCHLD, SIG_IGN);
   const ProgramResult lost = RunProgram(Of("echo it broke >&2; exit 3"), stop_);

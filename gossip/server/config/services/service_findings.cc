@@ -57,7 +57,11 @@ std::vector<ConfigFinding> CheckServicesOnHost(const std::vector<ServiceConfig>&
     }
     if (service.RunsCommand()) {
       const absl::Status status = CheckProgram(service.check->run.front(), also_owner);
-      if (!status.ok()) findings.push_back(FindingAbout(service, FindingLevel::kError, status));
+      if (!status.ok()) {
+        findings.push_back(FindingAbout(service, FindingLevel::kError, status));
+      } else if (const auto script = CheckScriptStart(service.check->run.front()); !script.ok()) {
+        findings.push_back(FindingAbout(service, FindingLevel::kWarning, script));
+      }
     }
   }
   return findings;
