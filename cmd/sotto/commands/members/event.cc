@@ -44,8 +44,8 @@ void AddEvent(Verb& root) {
             "Data to send, up to about 1 KiB; - reads standard input")
       .Text("--file", &flags->file, "FILE", "Read the payload from FILE")
       .Switch("--no-coalesce", &flags->no_coalesce,
-              "Deliver this event even if a newer one has the same name (default: the newest may "
-              "replace older ones)")
+              "Never let a newer event of the same name replace this one. It affects only programs "
+              "that embed sotto and set event_coalesce; sottod never coalesces events")
       .Example("sotto event deploy v7",
                "Run the \"user_event:deploy\" handlers on every member, with the payload v7")
       .Example("sotto event config --file new.json", "Send a file as the payload")
