@@ -41,4 +41,17 @@ absl::StatusOr<std::string> CheckedBody(std::string_view header, std::string_vie
                     "the file is truncated or its checksum is wrong");
 }
 
+std::vector<std::string> CheckedLines(std::string_view header, std::string_view text) {
+  const std::string first_line = absl::StrCat(std::string(header), "\n");
+  std::vector<std::string> lines;
+  for (size_t at = text.find(first_line); at != text.npos; at = text.find(first_line, at + 1)) {
+    const size_t begin = at + first_line.size();
+    const size_t end = text.find('\n', begin);
+    if (end != text.npos && StripChecksum(text.substr(at, end + 1 + kChecksumLineBytes - at))) {
+      lines.emplace_back(text.substr(begin, end - begin));
+    }
+  }
+  return lines;
+}
+
 }  // namespace sotto

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -22,6 +23,9 @@ std::optional<std::string_view> StripChecksum(std::string_view text);
 std::string WithChecksum(std::string_view header, std::string_view body);
 // The body of such a text. DATA_LOSS STATE_CORRUPT: the header or the checksum is wrong.
 absl::StatusOr<std::string> CheckedBody(std::string_view header, std::string_view text);
+// The bodies of a sequence of such texts with one line each, without their line feeds. It skips
+// whatever is damaged.
+std::vector<std::string> CheckedLines(std::string_view header, std::string_view text);
 
 }  // namespace sotto
 

@@ -1,5 +1,6 @@
 #include "store/files/state_directory.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -8,9 +9,11 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <tuple>
 
 #include "absl/strings/escaping.h"
 #include "gossip/base/check.h"
+#include "gossip/base/descriptor.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
@@ -38,6 +41,13 @@ absl::Status FailedTo(const char* verb, const std::string& path) {
   const int error = errno;
   return WriteFailure(error, codes::kStateUnwritable,
                       path + ": cannot " + verb + " the file: " + ErrorText(error));
+}
+
+absl::StatusOr<std::string> ReadStateText(const std::string& path, size_t bytes_max) {
+  absl::StatusOr<std::string> text = ReadPlainFile(path, bytes_max);
+  if (text.ok() || absl::IsNotFound(text.status())) return text;
+  return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
+                    std::string(text.status().message()));
 }
 
 struct Inventory {
@@ -103,14 +113,35 @@ bool StateDirectory::Has(StateFile file) const { return FileExists(PathOf(file))
 
 absl::StatusOr<std::string> StateDirectory::Read(StateFile file) const {
   SOTTO_CHECK(InfoOf(file).header != nullptr);
-  const absl::StatusOr<std::string> text = ReadPlainFile(PathOf(file), kCheckedFileBytesMax);
-  if (absl::IsNotFound(text.status())) return text.status();
-  if (!text.ok()) {
-    return CodedError(absl::StatusCode::kDataLoss, codes::kStateCorrupt,
-                      std::string(text.status().message()));
-  }
-  const absl::StatusOr<std::string> body = CheckedBody(InfoOf(file).header, *text);
+  SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadStateText(PathOf(file), kCheckedFileBytesMax));
+  const absl::StatusOr<std::string> body = CheckedBody(InfoOf(file).header, text);
   return body.ok() ? body : WithContext(body.status(), PathOf(file));
+}
+
+absl::StatusOr<std::vector<std::string>> StateDirectory::ReadLines(StateFile file,
+                                                                   size_t bytes_max) const {
+  SOTTO_CHECK(InfoOf(file).header != nullptr);
+  SOTTO_ASSIGN_OR_RETURN(const std::string text, ReadStateText(PathOf(file), bytes_max));
+  return CheckedLines(InfoOf(file).header, text);
+}
+
+absl::Status StateDirectory::AppendLine(StateFile file, std::string_view line) const {
+  const std::string body = std::string(line) + "\n";
+  const std::string path = PathOf(file);
+  const Descriptor out(open(path.c_str(), O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC));
+  if (!out.ok()) return errno == ENOENT ? Write(file, body) : FailedTo("open", path);
+  const std::string text = WithChecksum(InfoOf(file).header, body);
+  const off_t size = lseek(out.get(), 0, SEEK_END);
+  for (std::string_view rest = text; !rest.empty();) {
+    const ssize_t written = write(out.get(), rest.data(), rest.size());
+    if (written < 0 && errno != EINTR) {
+      absl::Status status = FailedTo("write", path);
+      std::ignore = ftruncate(out.get(), size);  // other files need the space on a full disk
+      return status;
+    }
+    if (written > 0) rest.remove_prefix(static_cast<size_t>(written));
+  }
+  return fdatasync(out.get()) == 0 ? absl::OkStatus() : FailedTo("flush", path);
 }
 
 absl::Status StateDirectory::Write(StateFile file, std::string_view body) const {

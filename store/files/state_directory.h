@@ -6,10 +6,12 @@
 #ifndef SOTTO_STORE_FILES_STATE_DIRECTORY_H_
 #define SOTTO_STORE_FILES_STATE_DIRECTORY_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -33,6 +35,11 @@ class StateDirectory {
   absl::Status Write(StateFile file, std::string_view body) const;
   // Writes exactly these bytes, and makes no copy of them. Codes of AtomicWrite.
   absl::Status WriteBytes(StateFile file, std::string_view bytes) const;
+  // Adds a line with its own header and checksum, and creates the file if needed. A failure or a
+  // crash damages no earlier line. STATE_UNWRITABLE.
+  absl::Status AppendLine(StateFile file, std::string_view line) const;
+  // The intact lines from AppendLine or Write, without their line feeds. Errors: as for Read.
+  absl::StatusOr<std::vector<std::string>> ReadLines(StateFile file, size_t bytes_max) const;
   // OK if the file does not exist. STATE_UNWRITABLE.
   absl::Status Remove(StateFile file) const;
   // Renames the file to NAME.corrupt. If it is missing, creates that empty. STATE_UNWRITABLE.
