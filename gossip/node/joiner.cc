@@ -3,6 +3,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <optional>
 #include <utility>
+#include <variant>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
@@ -135,18 +136,24 @@ void Joiner::OnEventsCompared(const std::vector<StatementRef>& events, bool is_f
   const bool is_joining =
       !std::exchange(has_compared_events_, true) || !protocol.standing().announced;
   if (!is_joining && (!is_first_round || has_history_)) return;
-  std::vector<Hash256> ids;
+  std::vector<UserEvent> history;
+  const auto add = [&history](const Statement& statement) {
+    const auto* said = std::get_if<SaidEvent>(statement.said.get());
+    if (said == nullptr) return;
+    history.push_back(
+        {statement.signer, said->name, "", said->lamport, said->coalesce, true, statement.hash});
+  };
   if (is_joining) {
     // Gossip can bring an old event before the sync does.
     for (const StatementRef& held : protocol.FindEvents(protocol.EventIds())) {
-      if (held->signer != context_.name()) ids.push_back(held->hash);
+      if (held->signer != context_.name()) add(*held);
     }
   }
   for (const StatementRef& event : events) {
-    if (event) ids.push_back(event->hash);
+    if (event) add(*event);
   }
-  has_history_ |= !ids.empty();
-  on_join_history_(ids);
+  has_history_ |= !history.empty();
+  on_join_history_(history);
 }
 
 void Joiner::UpdateJoins(uint32_t contact, const absl::Status& status) {

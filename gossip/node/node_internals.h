@@ -39,9 +39,9 @@ struct InternalNodeOptions : NodeOptions {
   // result with ApplyTags and ApplyState. Null: the change is published as it is.
   std::function<absl::Status(Node&, std::vector<Tag>)> merge_tags{};
   std::function<absl::StatusOr<uint64_t>(Node&, const StateUpdate&)> merge_services{};
-  // Gets the ids of the user events that a member held when this process joined, before they are
-  // delivered. Runs at least once at the join, under the node's lock.
-  std::function<void(const std::vector<Hash256>& ids)> on_join_history{};
+  // Gets the user events that a member held when this process joined, without their payloads,
+  // before they are delivered. Runs at least once at the join, under the node's lock.
+  std::function<void(const std::vector<UserEvent>& events)> on_join_history{};
 };
 
 class NodeInternals {

@@ -15,9 +15,14 @@ namespace sotto {
 
 EventOutput::EventOutput(const Config& config, DaemonLog* log)
     : log_(log),
-      handlers_(config.handlers,
-                HandlerIdentity{config.node.cluster, config.node.name, config.admin.socket},
-                config.node.tags, [log](const LogRecord& record) { log->Write(record); }) {}
+      handlers_(
+          config.handlers,
+          HandlerIdentity{config.node.cluster, config.node.name, config.admin.socket},
+          config.node.tags, [log](const LogRecord& record) { log->Write(record); },
+          [this](const Event& missed) {
+            log_->Write(ToLogRecord(missed));
+            events_.Append(ToRingEvent(missed, UnixMillis()));
+          }) {}
 
 void EventOutput::LoadHandlers(const Config& config, InternalNodeOptions& node) {
   const std::string& state_dir = config.node.state_dir;
@@ -29,7 +34,8 @@ void EventOutput::LoadHandlers(const Config& config, InternalNodeOptions& node) 
   const bool is_alone = node.join.empty() && node.hints.empty() && !node.has_unread_hints;
   const bool is_founder = can_found && is_alone;
   handlers_.HoldUserEvents(true);
-  handlers_.Load(state_dir, /*is_new_host=*/is_first_start && !is_founder);
+  handlers_.Load(state_dir, /*is_new_host=*/is_first_start && !is_founder,
+                 stored.ok() ? stored->boot_number : 0);
   node.on_join_history = std::bind_front(&HandlerRunner::OnJoinHistory, &handlers_);
 }
 

@@ -43,6 +43,7 @@ enum class StateFile : uint8_t {
   kLastServed,
   kRenders,
   kHandledEvents,
+  kHandlerQueue,
   kLockVoters,
   kLeases,
   kSetup,

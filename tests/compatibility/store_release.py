@@ -147,9 +147,15 @@ class Release:
         payloads = ["deploy-1", "deploy-2", "deploy-3"]
         for payload in payloads:
             cluster.run("b", "event", "deploy", payload)
-        events = cluster.home("b") / "state/handled-events"  # it ends with a record and a checksum
-        wait_for("b stores the queue", lambda: payloads[-1].encode() in base64.b64decode(
-            events.read_text().splitlines()[-2]), details=cluster.log_tails)
+        state = cluster.home("b") / "state"
+
+        def has_stored() -> bool:
+            """The record follows the payloads. Both files end with base64 and a checksum."""
+            record, queue = state / "handled-events", state / "handled-events.queue"
+            return (queue.exists() and record.stat().st_mtime_ns >= queue.stat().st_mtime_ns and
+                    payloads[-1].encode() in base64.b64decode(queue.read_text().splitlines()[-2]))
+
+        wait_for("b stores the queue", has_stored, details=cluster.log_tails)
         cluster.kill("b")
         hold.unlink()
         return payloads[1:]

@@ -265,6 +265,27 @@ class HandlersTest(HandlerCase):
         self.await_run("h", "v4")
         self.assert_runs("h", ["v1", "v2", "v3", "v4"])
 
+    def test_a_crash_before_a_rollback_repeats_no_run(self):
+        self.cluster.host(0).programs = previous_programs()
+        self.cluster.init(0)
+        self.enroll(1, self.handler("quick"), self.handler("slow"))
+        (self.folder / "slow.hold").touch()
+        self.cluster.start(1)
+        self.cluster.wait_for_members()
+        for payload in "v1", "v2":
+            self.send(payload)
+            self.await_run("quick", payload)
+        self.await_run("slow", "v1")
+        self.cluster.kill(1)
+        (self.folder / "slow.hold").unlink()
+        self.cluster.host(1).programs = previous_programs()
+        self.cluster.start(1)
+        self.await_arrival(1, "v2")
+        self.assert_runs("quick", ["v1", "v2"])
+        self.switch(BUILT)
+        self.await_arrival(1, "v2")
+        self.assert_runs("quick", ["v1", "v2"])
+        self.assert_runs("slow", ["v1"])  # 0.10.0 loses an event that another handler has started
 
     def test_a_query_without_a_handler_is_answered_for_the_release(self):
         self.cluster.host(0).programs = previous_programs()

@@ -49,8 +49,8 @@ class Queues(HandlerCase):
     def test_a_restart_of_all_members_keeps_the_queue(self):
         for node in (1, 0):
             self.cluster.stop_for_restart(node)
-        self.assertEqual((self.cluster.home(1) / "state/handled-events").stat().st_mode & 0o777,
-                         0o600)
+        for name in "handled-events", "handled-events.queue":
+            self.assertEqual((self.cluster.home(1) / "state" / name).stat().st_mode & 0o777, 0o600)
         self.hold.unlink()
         for node in (0, 1):
             self.cluster.start(node)
@@ -99,14 +99,58 @@ class FirstJoin(HandlerCase):
         self.assert_runs("plain", ["new", "missed"])
         self.assert_runs("all", ["old", "new", "missed"])
 
-    def test_a_handler_that_is_added_later_runs_the_events_since_the_join(self):
+    def add_handler_after_an_event(self):
         self.join_after_an_event()
         self.send("since")
         self.await_arrival(1, "since")
         self.configure(1, self.handler("added"))
-        self.restart(1)
+
+    def test_a_handler_that_is_added_at_a_restart_runs_only_what_the_host_had_not_received(self):
+        self.add_handler_after_an_event()
+        self.cluster.stop_for_restart(1)
+        self.send("missed")
+        self.cluster.start(1)
+        self.await_run("added", "missed")
+        self.assert_runs("added", ["missed"])
+
+    def test_a_handler_that_a_reload_adds_runs_no_old_event_after_a_crash(self):
+        self.add_handler_after_an_event()
+        self.cluster.run(1, "reload")
+        self.cluster.kill(1)
+        self.send("missed")
+        self.cluster.start(1)
+        self.await_run("added", "missed")
+        self.assert_runs("added", ["missed"])
+
+    def test_a_handler_that_is_added_after_a_crash_runs_no_replayed_event(self):
+        self.add_handler_after_an_event()
+        self.cluster.kill(1)
+        self.cluster.start(1)
         self.await_arrival(1, "since")
-        self.assert_runs("added", ["since"])
+        self.assert_runs("added", [])
+
+    def test_only_a_host_that_may_have_missed_events_gets_a_notice(self):
+        def count_notices():
+            self.send(marker := f"marker{next(self.markers)}")
+            self.await_run("alarm", marker)
+            return (self.folder / "alarm").read_text().count("node_events_missed")
+
+        self.cluster.init(0)
+        for number in range(64):
+            self.send_paced("other", f"old{number}")
+        self.enroll(1, self.handler("alarm", on=["user_event:deploy", "node_events_missed"]))
+        self.cluster.start(1)
+        self.await_arrival(1, "old63")
+        self.restart(1)
+        self.await_arrival(1, "old63")
+        self.assertEqual(count_notices(), 0)
+        self.cluster.stop_for_restart(1)
+        for number in range(65):
+            self.send_paced("other", f"new{number}")
+        self.cluster.start(1)
+        self.await_arrival(1, "new64")
+        self.assertEqual(count_notices(), 1)
+        self.assertIn('"events_missed"', self.cluster.run(1, "-o", "json", "events", "-n", "999"))
 
     def test_events_run_after_the_lamport_time_has_started_again(self):
         self.join_after_an_event(self.handler("plain"))
@@ -167,6 +211,29 @@ class FirstJoin(HandlerCase):
                  {"contacts": [f"{host.address}:{host.port}"]})
         self.await_arrival(1, "old")
         self.assert_runs("plain", ["own"])
+
+
+class Scripts(HandlerCase):
+    def test_config_check_and_a_run_name_the_fault_of_a_script(self):
+        self.cluster.init(0, start=False)
+        for name, text in ("crlf", b"#!/bin/sh\r\ntrue\r\n"), ("bare", b"true\n"):
+            (self.folder / name).write_bytes(text)
+            (self.folder / name).chmod(0o755)
+        self.configure(0, f'[[handler]]\non = "user_event"\nrun = ["{self.folder}/crlf"]\n',
+                       '[[service]]\nname = "web"\nport = 1\n'
+                       f'check = {{ run = ["{self.folder}/bare"] }}\n')
+        faults = "crlf: the script has CRLF line ends", "bare: the script has no #! line"
+        checked = self.cluster.local(0, "--config", self.cluster.config(0), "config", "check",
+                                     with_stderr=True)
+        for fault in faults:
+            self.assertIn(fault, " ".join(checked.split()))
+        self.cluster.start(0)
+        self.send_paced("deploy", "v1")
+        for fault, command in zip(faults, (["status"], ["services", "local"])):
+            def shown():
+                return self.cluster.attempt(0, "-o", "json", *command).stdout
+
+            wait_for(fault, lambda: fault in shown(), details=shown)
 
 
 if __name__ == "__main__":

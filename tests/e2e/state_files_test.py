@@ -24,6 +24,8 @@ TABLE = {cells[0].strip("|*` "): (int(cells[2], 8), cells[6])
 # Only an embedded agent, `sotto run`, an interrupted rejoin or a detached start writes these.
 NOT_OF_THIS_DAEMON = {"enrollment", "pki", "preshared-tokens", "rejoin-unfinished", "sottod.log",
                       "embedded"}
+# It exists only while events wait. handler_store_test.cc damages it.
+NOT_OF_THIS_DAEMON.add("handled-events.queue")
 # A change of the table must not excuse the loss of these.
 GUARANTEES = {"apart", "evicted", "roster", "key-history", "known-keys", "node.state",
               "invitations", "preshared-tokens", "replaced-ca.pem", "ca-renew", "ca-rejoin"}

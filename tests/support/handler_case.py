@@ -3,9 +3,10 @@
 import itertools
 import pathlib
 import unittest
+from collections.abc import Sequence
 
-from local_cluster import Cluster, loopback_addresses, temporary_directory
-from waiting import wait_for
+from local_cluster import Cluster, call_api, loopback_addresses, temporary_directory
+from waiting import Failure, wait_for
 
 # It logs the payload to the file $1, and then waits while the file $1.hold exists.
 SCRIPT = 'echo "$(cat)" >>"$1"; while [ -e "$1.hold" ]; do sleep 0.02; done'
@@ -18,8 +19,9 @@ class HandlerCase(unittest.TestCase):
         self.cluster.place_all(loopback_addresses(2))
         self.markers = itertools.count()
 
-    def handler(self, name: str, extra: str = "", shell: str = "/bin/sh") -> str:
-        return (f'[[handler]]\non = ["user_event:deploy"]\ntimeout = "1m"\n{extra}\n'
+    def handler(self, name: str, extra: str = "", shell: str = "/bin/sh",
+                on: Sequence[str] = ("user_event:deploy",)) -> str:
+        return (f'[[handler]]\non = {list(on)}\ntimeout = "1m"\n{extra}\n'
                 f"run = ['{shell}', '-c', '{SCRIPT}', 'sh', '{self.folder}/{name}']\n")
 
     def configure(self, node: int, *handlers: str) -> None:
@@ -32,7 +34,20 @@ class HandlerCase(unittest.TestCase):
 
     def send(self, *payloads: str) -> None:
         for payload in payloads:
-            self.cluster.run(0, "event", "deploy", payload)
+            self.send_paced("deploy", payload)
+
+    def send_paced(self, name: str, payload: str) -> None:
+        """Waits while the sender is at its rate limit."""
+        def is_sent() -> bool:
+            try:
+                return bool(call_api(self.cluster.socket_path(0), "event",
+                                     {"name": name, "payload": payload}))
+            except Failure as error:
+                if "EVENT_RATE_LIMITED" not in str(error):
+                    raise
+                return False
+
+        wait_for(f"{payload} is sent", is_sent)
 
     def await_arrival(self, node: int, payload: str) -> None:
         wait_for(f"{payload} arrives", lambda: f'"{payload}"' in self.cluster.attempt(

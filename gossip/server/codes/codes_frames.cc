@@ -34,8 +34,9 @@ constexpr CodeInfo kFramesPages[] = {
     {"died", "This node declared a member dead.",
      "The member did not answer probes and did not refute the suspicion in time.",
      "Read that member's log. For sottod under systemd, run `systemctl status sottod` there."},
-    {"events_missed", "Some user events did not reach this node.",
-     "The node was cut off or too slow, and the members keep only the most recent events.",
+    {"events_missed", "Some user events may not have reached this node or its handlers.",
+     "The node was down, cut off or too slow, and the members keep only the most recent events. "
+     "Or a handler's queue was full, or its state file was damaged.",
      "Reload whatever those events keep up to date, such as a cache."},
     {"forgotten", "An operator removed a member from the member list.",
      "`sotto forget NAME` was run on the node shown in the event's \"by\" field.",

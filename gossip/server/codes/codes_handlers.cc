@@ -24,8 +24,8 @@ constexpr CodeInfo kHandlersPages[] = {
      "Make the handler print less, or print a path or URL that leads to the full result."},
     {"HANDLER_QUEUE_FULL", "A handler's queue is full, so events were dropped.",
      "Events arrive faster than the handler processes them.",
-     "Make the handler faster. Alternatively, set batch = true or a larger queue in its "
-     "[[handler]] section."},
+     "Make the handler faster. Alternatively, set batch = true in its [[handler]] section, or "
+     "raise or remove its queue setting."},
     {"HANDLER_STOPPED", "A handler was terminated before it finished.",
      "The node shut down, or a reload changed or removed the handler.",
      "No action is needed if the shutdown or reload was intended."},

@@ -210,11 +210,12 @@ absl::Status CheckScriptStart(const std::string& path) {
 std::string ToToml(const std::vector<HandlerConfig>& handlers) {
   std::vector<std::string> tables;
   for (const HandlerConfig& handler : handlers) {
-    tables.push_back(
-        absl::StrCat("{ on = ", ToToml(Value(handler.on)), ", run = ", ToToml(Value(handler.run)),
-                     ", timeout = ", QuoteToml(ToText(handler.timeout)),
-                     ", queue = ", handler.queue, ", batch = ", handler.batch ? "true" : "false",
-                     handler.history ? ", history = true" : "", " }"));
+    tables.push_back(absl::StrCat("{ on = ", ToToml(Value(handler.on)),
+                                  ", run = ", ToToml(Value(handler.run)),
+                                  ", timeout = ", QuoteToml(ToText(handler.timeout)),
+                                  handler.queue ? absl::StrCat(", queue = ", *handler.queue) : "",
+                                  ", batch = ", handler.batch ? "true" : "false",
+                                  handler.history ? ", history = true" : "", " }"));
   }
   return absl::StrCat("[", absl::StrJoin(tables, ", "), "]");
 }

@@ -31,10 +31,10 @@ struct HandlerConfig {
   std::vector<std::string> on;
   std::vector<std::string> run;  // the program's path, then its arguments
   Duration timeout = Duration::Seconds(10);
-  int64_t queue = 256;   // events that wait for it at most
-  bool batch = false;    // member events that wait together are handed over together
-  bool history = false;  // it also runs for user events from before the host's first join
-  std::string origin;    // as ConfigFinding::where; not part of the comparison
+  std::optional<int64_t> queue;  // events that wait for it at most; handler_queue.h has the default
+  bool batch = false;            // member events that wait together are handed over together
+  bool history = false;          // it also runs for user events from before it was configured
+  std::string origin;            // as ConfigFinding::where; not part of the comparison
   friend bool operator==(const HandlerConfig& a, const HandlerConfig& b) {
     return a.on == b.on && a.run == b.run && a.timeout == b.timeout && a.queue == b.queue &&
            a.batch == b.batch && a.history == b.history;

@@ -1,38 +1,67 @@
 #include "gossip/server/handlers/handled_events_file.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "gossip/base/status_record.h"
 #include "sotto/coded_error.h"
 
 namespace sotto {
 
-HandledEventsFile::HandledEventsFile(const std::string& state_dir,
-                                     std::function<std::string()> content, LogSink log)
-    : directory_(state_dir), content_(std::move(content)), log_(std::move(log)) {}
+HandledEventsFile::HandledEventsFile(std::function<Content()> content, LogSink log)
+    : content_(std::move(content)), log_(std::move(log)) {}
 
-std::optional<std::string> HandledEventsFile::Read() const {
-  absl::StatusOr<std::string> body = directory_.Read(StateFile::kHandledEvents);
-  if (body.ok()) return *std::move(body);
-  if (ErrorCode(body.status()) == codes::kFileMissing) return std::nullopt;
+HandledEventsFile::Found HandledEventsFile::Open(const std::string& state_dir, Content* content) {
+  directory_.emplace(state_dir);
+  payloads_.emplace(*directory_);
+  const absl::StatusOr<std::string> body = directory_->Read(StateFile::kHandledEvents);
+  const QueuedEvents payloads = payloads_->Read();
+  content->events = HandledEvents::Decode(body.value_or(""), payloads, &content->handlers);
+  if (body.ok()) return Found::kIntact;
+  if (ErrorCode(body.status()) == codes::kFileMissing && payloads.empty()) return Found::kNothing;
   Warn("handled_events_lost", body.status(), "No action is needed.");
-  return "";
+  return Found::kLost;
 }
 
-void HandledEventsFile::Flush() {
-  const std::lock_guard lock(mutex_);
-  if (!is_changed_.exchange(false)) return;
-  const absl::Status written = directory_.Write(StateFile::kHandledEvents, content_());
-  const bool is_retry = std::exchange(has_failed_, !written.ok());
-  if (written.ok()) return;
-  is_changed_ = true;
+void HandledEventsFile::Await(uint64_t change) {
+  if (!directory_) return;
+  std::unique_lock lock(mutex_);
+  write_ended_.wait(lock, [&] { return last_written_ >= change || !is_writing_; });
+  if (last_written_ >= change) return;
+  is_writing_ = true;
+  lock.unlock();
+  const Content content = content_();
+  Write(content);
+  lock.lock();
+  last_written_ = content.last_change;
+  is_writing_ = false;
+  write_ended_.notify_all();
+}
+
+void HandledEventsFile::Write(const Content& content) {
+  std::vector<QueuedEvent*> waiting;
+  for (const StoredHandler& handler : content.handlers.list) {
+    for (const auto& event : handler.events) waiting.push_back(event.get());
+  }
+  std::ranges::sort(waiting);
+  waiting.erase(std::ranges::unique(waiting).begin(), waiting.end());
+  // The record is written even without the payloads, because it keeps runs from repeating.
+  absl::Status status = payloads_->Add(waiting);
+  status.Update(
+      directory_->Write(StateFile::kHandledEvents, content.events.Encode(content.handlers)));
+  payloads_->Prune(waiting);
+  const bool is_retry = std::exchange(has_failed_, !status.ok());
+  if (status.ok()) return;
+  MarkChanged();
   if (is_retry) return;
-  Warn("handled_events_not_written", written,
-       "Make sure that the node can write " + directory_.PathOf(StateFile::kHandledEvents) + ".");
+  Warn("handled_events_not_written", status,
+       "Make sure that the node can write to " + directory_->path() + ".");
 }
 
 void HandledEventsFile::FlushSoon() {
-  if (!is_changed_ || is_posted_.exchange(true)) return;
+  if (const std::lock_guard lock(mutex_); !directory_ || last_written_ >= last_change_) return;
+  if (is_posted_.exchange(true)) return;
   const bool is_posted = writer_.Post([this] {
     is_posted_ = false;
     Flush();

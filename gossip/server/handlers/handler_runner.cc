@@ -3,14 +3,15 @@
 #include <algorithm>
 #include <atomic>
 #include <boost/json.hpp>
+#include <iterator>
 #include <map>
 #include <optional>
-#include <set>
+#include <ranges>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/server/handlers/handled_events_file.h"
+#include "gossip/base/clock.h"
 #include "gossip/server/handlers/handler_process.h"
 #include "gossip/server/handlers/handler_successors.h"
 #include "gossip/server/handlers/handler_worker.h"
@@ -24,6 +25,9 @@ namespace {
 namespace json = boost::json;
 
 constexpr char kHandlerIsGone[] = "the handler was removed, or no longer matches these events";
+constexpr char kNoticeTrigger[] = "node_events_missed";
+// The node may refuse an event of the replay, so the wait for them is limited.
+constexpr int kReplayTicks = 2;
 
 json::string Text(std::string_view text) { return json::string(ValidUtf8(text)); }
 
@@ -47,77 +51,152 @@ std::string TagVariable(std::string_view key) {
 }  // namespace
 
 HandlerRunner::HandlerRunner(std::vector<HandlerConfig> handlers, HandlerIdentity identity,
-                             std::vector<Tag> tags, LogSink log)
-    : identity_(std::move(identity)), log_(std::move(log)), tags_(std::move(tags)) {
-  Replace(std::move(handlers));
+                             const std::vector<Tag>& tags, LogSink log, OnMissed on_missed)
+    : identity_(std::move(identity)),
+      log_(std::move(log)),
+      on_missed_(std::move(on_missed)),
+      file_([this] { return CopyState(); }, log_) {
+  SetTags(tags);
+  for (HandlerConfig& config : handlers) handlers_.push_back(MakeHandler(std::move(config)));
 }
 
 HandlerRunner::~HandlerRunner() { Stop(); }
 
-// ---- the state file -----------------------------------------------------------------------------
+// ---- the state files ----------------------------------------------------------------------------
 
-void HandlerRunner::Load(const std::string& state_dir, bool is_new_host) {
-  file_ = std::make_unique<HandledEventsFile>(
-      state_dir, [this] { return Encode(); }, log_);
-  const std::optional<std::string> body = file_->Read();
-  std::vector<HandlerQueue> queues;
-  {
-    const std::lock_guard lock(mutex_);
-    handled_ = body ? HandledEvents::Decode(*body, &queues) : HandledEvents(is_new_host);
+void HandlerRunner::Load(const std::string& state_dir, bool is_new_host, uint32_t boot_number) {
+  using Found = HandledEventsFile::Found;
+  HandledEventsFile::Content content;
+  const Found found = file_.Open(state_dir, &content);
+  const StoredHandlers& stored = content.handlers;
+  std::unique_lock lock(mutex_);
+  boot_number_ = boot_number;
+  handled_ = std::move(content.events);
+  if (found != Found::kIntact && is_new_host) handled_.ExpectJoin();
+  // Without stored triggers, all count as configured before.
+  is_record_complete_ =
+      !stored.has_triggers || (stored.stopped_boot != 0 && stored.stopped_boot + 1 == boot_number);
+  const bool has_dropped = Restore(stored);
+  const bool has_lost_record = found == Found::kLost && boot_number > 1;
+  if (has_lost_record || std::ranges::any_of(stored.list, &StoredHandler::lost)) {
+    ReportLoss("queued user events may be lost, because a state file was damaged or incomplete");
   }
-  Restore(queues);
-  // The next start must know that the join is still to come, and must not restore dropped runs.
-  if ((!body && is_new_host) || !queues.empty()) Store();
+  if (is_record_complete_ && std::exchange(has_unstored_triggers_, false)) file_.MarkChanged();
+  lock.unlock();
+  // The next start must know the triggers and the join, and must not restore dropped runs.
+  if (found != Found::kIntact || has_dropped) file_.Await(file_.MarkChanged());
 }
 
-void HandlerRunner::Restore(const std::vector<HandlerQueue>& queues) {
-  const std::lock_guard lock(mutex_);
-  std::vector<HandlerConfig> before(queues.size());
-  std::ranges::transform(queues, before.begin(), &HandlerQueue::handler);
+bool HandlerRunner::Restore(const StoredHandlers& stored) {
+  const auto before =
+      std::ranges::to<std::vector>(stored.list | std::views::transform(&StoredHandler::config));
   const std::vector<std::optional<size_t>> successors = FindSuccessors(before, Configs());
-  for (size_t i = 0; i < queues.size(); ++i) {
-    HandlerWorker* const worker = successors[i] ? workers_[*successors[i]].get() : nullptr;
-    size_t dropped = 0;
-    for (const auto& event : queues[i].events) {
-      const HandlerJob job = MakeUserEventJob(event);
-      if (worker != nullptr && worker->Wants(job.what)) {
-        worker->Offer(job, /*ignore_limit=*/true);
-      } else {
-        ++dropped;
-      }
-    }
-    LogDropped(before[i], dropped, kHandlerIsGone);
-    LogDropped(before[i], queues[i].omitted, "the queues were too large for the state file");
+  has_unstored_triggers_ = !stored.has_triggers || before.size() != handlers_.size();
+  if (!is_record_complete_) {
+    for (Handler& handler : handlers_) handler.past.replay_on.emplace();
   }
-}
-
-void HandlerRunner::Store() {
-  if (file_ == nullptr) return;
-  file_->MarkChanged();
-  file_->Flush();
-}
-
-void HandlerRunner::Tick() {
-  if (file_ != nullptr) file_->FlushSoon();
+  bool has_dropped = false;
+  for (size_t i = 0; i < before.size(); ++i) {
+    const StoredHandler& old = stored.list[i];
+    size_t dropped = old.events.size();
+    const HandlerConfig gone;
+    const HandlerConfig& next = successors[i] ? handlers_[*successors[i]].worker->config() : gone;
+    handled_.Close(old.config.on, next.on);
+    has_unstored_triggers_ |=
+        old.config.on != next.on || old.config.run != next.run || old.past.replay_on.has_value();
+    if (successors[i]) {
+      auto& [worker, past] = handlers_[*successors[i]];
+      past.newest = old.past.newest;
+      if (!is_record_complete_) past.replay_on = old.past.replay_on.value_or(old.config.on);
+      for (const auto& event : old.events) {
+        const HandlerJobRef job = MakeUserEventJob(event);
+        if (worker->Wants(job->what) && worker->Offer(job, /*ignore_limit=*/true)) --dropped;
+      }
+      if (!old.notice.empty() && worker->Wants(kNoticeTrigger))
+        worker->Offer(MakeNotice(old.notice));
+    }
+    LogDropped(old.config, dropped, kHandlerIsGone);
+    LogDropped(old.config, old.lost, "their payloads are missing from handled-events.queue");
+    has_dropped |= dropped + old.lost > 0;
+  }
+  return has_dropped;
 }
 
 // The record and the queues are copied together. After a crash, an event is therefore in both, or
 // it is in neither and the members send it again.
-std::string HandlerRunner::Encode() const {
-  std::unique_lock lock(mutex_);
-  const HandledEvents handled = handled_;
-  std::vector<HandlerQueue> queues;
-  queues.reserve(workers_.size());
-  for (const auto& worker : workers_) queues.push_back(worker->Queue());
-  lock.unlock();
-  return handled.Encode(queues);
+HandledEventsFile::Content HandlerRunner::CopyState() const {
+  const std::lock_guard lock(mutex_);
+  HandledEventsFile::Content content{file_.last_change(), handled_};
+  for (const Handler& handler : handlers_) {
+    StoredHandler& stored = content.handlers.list.emplace_back(handler.worker->Queue());
+    stored.past = handler.past;
+    if (is_record_complete_) stored.past.replay_on.reset();
+  }
+  if (is_stopped_ && is_record_complete_) content.handlers.stopped_boot = boot_number_;
+  return content;
 }
 
-void HandlerRunner::OnJoinHistory(std::span<const Hash256> ids) {
+void HandlerRunner::Tick() {
   const std::lock_guard lock(mutex_);
-  if (!handled_.AddJoinHistory(ids) || file_ == nullptr) return;
-  file_->MarkChanged();
-  file_->FlushSoon();
+  if (replay_ticks_ > 0 && --replay_ticks_ == 0) EndReplay();
+  may_announce_loss_ = true;
+  AnnounceLoss();
+  file_.FlushSoon();
+}
+
+void HandlerRunner::OnJoinHistory(std::span<const UserEvent> events) {
+  const std::lock_guard lock(mutex_);
+  if (is_stopped_) return;
+  if (handled_.AddJoinHistory(events)) {
+    file_.MarkChanged();
+    file_.FlushSoon();
+  }
+  if (!has_missed_while_down_ && handled_.MayHaveMissed(events)) {
+    has_missed_while_down_ = true;
+    ReportLoss(
+        "while this node was down, more user events may have been sent than the members keep");
+  }
+  if (is_record_complete_) return;
+  for (const UserEvent& event : events) {
+    replayed_.insert(event.id);
+    if (!handled_.HasSeen(event)) awaited_.insert(event.id);
+  }
+  replay_ticks_ = kReplayTicks;
+  if (awaited_.empty()) EndReplay();
+}
+
+void HandlerRunner::EndReplay() {
+  is_record_complete_ = true;
+  if (!std::exchange(has_unstored_triggers_, false)) return;
+  file_.MarkChanged();
+  file_.FlushSoon();
+}
+
+// ---- losses -------------------------------------------------------------------------------------
+
+void HandlerRunner::ReportLoss(std::string detail) {
+  const Event& event = unannounced_loss_.emplace(Event{
+      EventKind::kEventsMissed, SteadyNow(), identity_.node, Incarnation(), {}, std::move(detail)});
+  if (Offer(MakeNotice(MemberLine(kNoticeTrigger, event, nullptr)))) file_.MarkChanged();
+  AnnounceLoss();
+}
+
+void HandlerRunner::AnnounceLoss() {
+  if (!unannounced_loss_ || !std::exchange(may_announce_loss_, false)) return;
+  if (on_missed_) on_missed_(*unannounced_loss_);
+  unannounced_loss_.reset();
+}
+
+bool HandlerRunner::ShortenQueues(size_t bytes_max) {
+  bool has_dropped = false;
+  while (queued_bytes_ > bytes_max) {
+    const auto bytes = [](const Handler& handler) { return handler.worker->QueuedBytes(); };
+    const auto longest = std::ranges::max_element(handlers_, {}, bytes);
+    if (longest == handlers_.end() || bytes(*longest) == 0) break;
+    longest->worker->DropNewestUserEvent();
+    has_dropped = true;
+  }
+  return has_dropped;
 }
 
 void HandlerRunner::LogDropped(const HandlerConfig& handler, size_t count,
@@ -132,9 +211,18 @@ void HandlerRunner::LogDropped(const HandlerConfig& handler, size_t count,
 
 std::vector<HandlerConfig> HandlerRunner::Configs() const {
   std::vector<HandlerConfig> configs;
-  configs.reserve(workers_.size());
-  for (const auto& worker : workers_) configs.push_back(worker->config());
+  configs.reserve(handlers_.size());
+  for (const Handler& handler : handlers_) configs.push_back(handler.worker->config());
   return configs;
+}
+
+HandlerRunner::Handler HandlerRunner::MakeHandler(HandlerConfig config) {
+  Handler handler{std::make_shared<HandlerWorker>(std::move(config), ++workers_made_, &file_,
+                                                  &queued_bytes_, log_),
+                  {}};
+  handler.worker->HoldUserEvents(holds_user_events_);
+  if (!is_record_complete_) handler.past.replay_on.emplace();
+  return handler;
 }
 
 void HandlerRunner::Replace(std::vector<HandlerConfig> handlers) {
@@ -142,143 +230,171 @@ void HandlerRunner::Replace(std::vector<HandlerConfig> handlers) {
   const std::vector<HandlerConfig> before = Configs();
   if (is_stopped_ || before == handlers) return;
   const std::vector<std::optional<size_t>> successors = FindSuccessors(before, handlers);
-  const auto old = std::exchange(workers_, decltype(workers_)(handlers.size()));
+  const std::vector<Handler> old = std::exchange(handlers_, std::vector<Handler>(handlers.size()));
   for (size_t i = 0; i < old.size(); ++i) {
+    HandlerWorker& worker = *old[i].worker;
     if (!successors[i]) {
-      old[i]->Stop();
-      LogDropped(before[i], old[i]->Queue().events.size(), kHandlerIsGone);
+      worker.Stop();
+      handled_.Close(before[i].on, {});
+      LogDropped(before[i], worker.Change({}, 0), kHandlerIsGone);  // frees its bytes at once
       continue;
     }
-    workers_[*successors[i]] = old[i];
+    handlers_[*successors[i]] = old[i];
     const HandlerConfig& next = handlers[*successors[i]];
     if (next == before[i]) continue;
-    LogDropped(before[i], old[i]->Change(next, ++workers_made_), kHandlerIsGone);
+    handled_.Close(before[i].on, next.on);
+    auto& replay_on = handlers_[*successors[i]].past.replay_on;
+    if (replay_on && is_record_complete_) {
+      // The record has all events that are older than the added triggers.
+      std::ranges::copy_if(next.on, std::back_inserter(*replay_on),
+                           [&](const std::string& trigger) {
+                             return !std::ranges::contains(before[i].on, trigger);
+                           });
+    }
+    LogDropped(before[i], worker.Change(next, ++workers_made_), kHandlerIsGone);
   }
   for (size_t i = 0; i < handlers.size(); ++i) {
-    if (workers_[i] != nullptr) continue;
-    workers_[i] = std::make_shared<HandlerWorker>(
-        std::move(handlers[i]), ++workers_made_, [this] { Store(); }, log_);
-    workers_[i]->HoldUserEvents(holds_user_events_);
+    if (handlers_[i].worker == nullptr) handlers_[i] = MakeHandler(std::move(handlers[i]));
   }
+  has_unstored_triggers_ = !is_record_complete_;
+  const uint64_t change = file_.MarkChanged();
   lock.unlock();
-  if (file_ != nullptr) file_->MarkChanged();
-  Tick();
-  // The destructor of a removed worker waits for its run.
-  for (const auto& worker : old) worker->AwaitOldRun();
+  file_.Await(change);
+  for (const Handler& handler : old) handler.worker->AwaitOldRun();
 }
 
 void HandlerRunner::HoldUserEvents(bool hold) {
   const std::lock_guard lock(mutex_);
   holds_user_events_ = hold;
-  for (const auto& worker : workers_) worker->HoldUserEvents(hold);
+  for (const Handler& handler : handlers_) handler.worker->HoldUserEvents(hold);
 }
 
 void HandlerRunner::Stop() {
   std::unique_lock lock(mutex_);
-  is_stopped_ = true;
-  const auto workers = workers_;
-  for (const auto& worker : workers) worker->Stop();
+  if (!std::exchange(is_stopped_, true)) file_.MarkChanged();
+  const std::vector<Handler> handlers = handlers_;
+  for (const Handler& handler : handlers) handler.worker->Stop();
   lock.unlock();
-  for (const auto& worker : workers) worker->Join();
-  if (file_ != nullptr) file_->Close();
+  for (const Handler& handler : handlers) handler.worker->Join();
+  file_.Close();
 }
 
-void HandlerRunner::SetTags(std::vector<Tag> tags) {
-  std::lock_guard lock(mutex_);
-  tags_ = std::move(tags);
+void HandlerRunner::SetTags(const std::vector<Tag>& tags) {
+  HandlerVariables variables = {{"PATH", std::string(kProgramSearchPath)},
+                                {"LANG", "C.UTF-8"},
+                                {"SOTTO_CLUSTER", identity_.cluster},
+                                {"SOTTO_NODE", identity_.node},
+                                {"SOTTO_TARGET", absl::StrCat("unix:", identity_.admin_socket)}};
+  variables.append_range(TagVariables(tags));
+  const std::lock_guard lock(mutex_);
+  node_variables_ = std::make_shared<const HandlerVariables>(std::move(variables));
 }
 
 std::vector<HandlerStats> HandlerRunner::Stats() const {
   std::lock_guard lock(mutex_);
   std::vector<HandlerStats> out;
-  for (const auto& worker : workers_) out.push_back(worker->Stats());
+  for (const Handler& handler : handlers_) out.push_back(handler.worker->Stats());
   return out;
 }
 
 // ---- events -------------------------------------------------------------------------------------
 
-bool HandlerRunner::Offer(const HandlerJob& job,
-                          const std::function<bool(const HandlerWorker&)>& skips) {
+bool HandlerRunner::Offer(const HandlerJobRef& job) {
   if (is_stopped_) return false;
   bool offered = false;
-  for (const auto& worker : workers_) {
-    if (!worker->Wants(job.what) || (skips && skips(*worker))) continue;
-    worker->Offer(job);
+  for (const Handler& handler : handlers_) {
+    if (!handler.worker->Wants(job->what)) continue;
+    handler.worker->Offer(job);
     offered = true;
   }
   return offered;
 }
 
-HandlerJob HandlerRunner::MakeJob(std::string_view event, std::string what) const {
-  HandlerJob job;
-  job.what = std::move(what);
-  job.environment = {{"PATH", std::string(kProgramSearchPath)},
-                     {"LANG", "C.UTF-8"},
-                     {"SOTTO_EVENT", std::string(event)},
-                     {"SOTTO_CLUSTER", identity_.cluster},
-                     {"SOTTO_NODE", identity_.node},
-                     {"SOTTO_TARGET", absl::StrCat("unix:", identity_.admin_socket)}};
-  for (auto& variable : TagVariables(tags_)) job.environment.push_back(std::move(variable));
-  return job;
+HandlerJobRef HandlerRunner::MakeJob(HandlerJob job) const {
+  job.node_variables = node_variables_;
+  return std::make_shared<const HandlerJob>(std::move(job));
 }
 
-HandlerJob HandlerRunner::MakeUserEventJob(std::shared_ptr<QueuedEvent> event) const {
-  HandlerJob job = MakeJob("user_event", absl::StrCat("user_event:", event->name));
-  job.environment.emplace_back("SOTTO_USER_EVENT", event->name);
-  job.environment.emplace_back("SOTTO_FROM", event->from);
-  job.environment.emplace_back("SOTTO_LAMPORT", absl::StrCat(event->lamport));
-  job.environment.emplace_back("SOTTO_REPLAYED", event->replayed ? "1" : "0");
-  job.input = event->payload;
-  job.user_event = std::move(event);
-  return job;
+HandlerJobRef HandlerRunner::MakeUserEventJob(const std::shared_ptr<QueuedEvent>& event) const {
+  return MakeJob({.what = "user_event:" + event->name, .user_event = event});
+}
+
+HandlerJobRef HandlerRunner::MakeNotice(std::string line) const {
+  return MakeJob({.what = kNoticeTrigger,
+                  .is_notice = true,
+                  .variables = {{"SOTTO_MEMBER", identity_.node}},
+                  .input = std::move(line)});
 }
 
 void HandlerRunner::OnEvent(std::string_view what, const Event& event, const MemberInfo* member) {
   const std::lock_guard lock(mutex_);
   // Most daemons have no handler, and a join reports every member.
-  const auto wants = [what](const auto& worker) { return worker->Wants(what); };
-  if (std::ranges::none_of(workers_, wants)) return;
-  HandlerJob job = MakeJob(what, std::string(what));
-  job.may_batch = true;
-  job.environment.emplace_back("SOTTO_MEMBER", event.member);
-  job.input = MemberLine(what, event, member);
-  Offer(job);
+  const auto wants = [what](const Handler& handler) { return handler.worker->Wants(what); };
+  if (std::ranges::none_of(handlers_, wants)) return;
+  std::string line = MemberLine(what, event, member);
+  if (event.kind != EventKind::kEventsMissed) {
+    Offer(MakeJob({.what = std::string(what),
+                   .may_batch = true,
+                   .variables = {{"SOTTO_MEMBER", event.member}},
+                   .input = std::move(line)}));
+  } else if (Offer(MakeNotice(std::move(line)))) {
+    file_.MarkChanged();
+    file_.FlushSoon();
+  }
 }
 
 bool HandlerRunner::OnUserEvent(const UserEvent& event) {
-  using Verdict = HandledEvents::Verdict;
   const std::lock_guard lock(mutex_);
-  const Verdict verdict = handled_.Judge(event, event.from == identity_.node);
+  const bool is_old = handled_.IsOld(event, event.from == identity_.node);
   // After the stop, the event stays unrecorded, and the members send it to the next process.
-  if (verdict == Verdict::kHandled || is_stopped_) return verdict != Verdict::kNew;
-  const bool is_before_join = verdict == Verdict::kBeforeJoin;
-  // A handler that was added later must not run an old event after a newer one.
-  const std::set<std::string> newer = handled_.HandledAfter(event);
-  const auto skips = [&](const HandlerWorker& worker) {
-    const auto wants = [&](const std::string& name) { return worker.Wants("user_event:" + name); };
-    return (is_before_join && !worker.config().history) || std::ranges::any_of(newer, wants);
-  };
-  std::shared_ptr<QueuedEvent> queued = ToQueuedEvent(event);
-  queued->replayed |= verdict != Verdict::kNew;
-  handled_.Add(event, Offer(MakeUserEventJob(std::move(queued)), skips), is_before_join);
-  if (file_ != nullptr) file_->MarkChanged();
-  return verdict != Verdict::kNew;
+  if (is_stopped_) return is_old;
+  const uint64_t number = handled_.Add(event);
+  const std::string what = "user_event:" + event.name;
+  const bool is_replayed = event.replayed || replayed_.contains(event.id);
+  // Restored queues may exceed the limit.
+  const size_t bytes_max = std::max(HandlerQueue::kAllBytesMax, queued_bytes_.load());
+  HandlerJobRef job;
+  bool has_dropped = false;
+  for (auto& [worker, past] : handlers_) {
+    if (!worker->Wants(what)) continue;
+    const HandlerConfig& config = worker->config();
+    if (config.history) {
+      // It runs no event twice, and no old one after a newer one.
+      if (number <= past.newest || handled_.IsClosed(number, config.on)) continue;
+    } else if (is_old) {
+      continue;
+    } else if (is_replayed && past.replay_on && !HasTriggerFor(*past.replay_on, what)) {
+      // Once the trigger is stored, only the record keeps the next process from running the event.
+      if (is_record_complete_) file_.MarkChanged();
+      continue;
+    }
+    if (job == nullptr) job = MakeUserEventJob(handled_.Take(event, is_old));
+    past.newest = number;
+    has_dropped |= !worker->Offer(job);
+  }
+  if (job != nullptr) {
+    file_.MarkChanged();
+    has_dropped |= ShortenQueues(bytes_max);
+  }
+  if (has_dropped) ReportLoss("user events were dropped because a handler could not keep up");
+  if (awaited_.erase(event.id) > 0 && awaited_.empty()) EndReplay();
+  return is_old;
 }
 
 bool HandlerRunner::OnQuery(const HandlerMessage& message, Clock::time_point deadline,
                             Answer answer) {
   const std::lock_guard lock(mutex_);
-  HandlerJob job = MakeJob("query", absl::StrCat("query:", message.name));
-  job.environment.emplace_back("SOTTO_QUERY_NAME", message.name);
-  job.environment.emplace_back("SOTTO_FROM", message.from);
-  job.input = message.payload;
-  job.deadline = deadline;
   // Several handlers may run on it; who asked hears one of them.
   const auto answered = std::make_shared<std::atomic<bool>>(false);
-  job.answer = [answered, answer = std::move(answer)](std::string payload) {
+  const auto answer_once = [answered, answer = std::move(answer)](std::string payload) {
     if (!answered->exchange(true)) answer(std::move(payload));
   };
-  return Offer(job);
+  return Offer(
+      MakeJob({.what = "query:" + message.name,
+               .variables = {{"SOTTO_QUERY_NAME", message.name}, {"SOTTO_FROM", message.from}},
+               .input = message.payload,
+               .deadline = deadline,
+               .answer = answer_once}));
 }
 
 std::string MemberLine(std::string_view what, const Event& event, const MemberInfo* member) {

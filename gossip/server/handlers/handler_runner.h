@@ -3,17 +3,23 @@
 // Each handler has a worker of its own: one run at a time, in the order of the events. What waits
 // is bounded; what does not fit is dropped and counted. docs/handlers.md has what a program is
 // given: its environment holds nothing of the daemon's own.
-// Waiting user events outlast a reload and a restart (handled_events.h).
+// Waiting user events outlast a reload and a restart (handled_events.h). Two rules apply to them
+// (docs/internals/decisions/0075-handler-runs.md):
+// - A handler runs only for events that arrive after it was configured, unless it has `history`.
+// - Each possible loss is reported, and runs the handlers of node_events_missed.
 // Threads: every method from any thread, but Replace and Stop one at a time. Only they, Load and
 // the destructor block. `answer` of a query is called on a worker's thread.
 #ifndef SOTTO_GOSSIP_SERVER_HANDLERS_HANDLER_RUNNER_H_
 #define SOTTO_GOSSIP_SERVER_HANDLERS_HANDLER_RUNNER_H_
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,15 +28,15 @@
 
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/handlers/handled_events.h"
+#include "gossip/server/handlers/handled_events_file.h"
+#include "gossip/server/handlers/handler_queue.h"
 #include "sotto/event.h"
 #include "sotto/log.h"
 #include "sotto/statement.h"
 
 namespace sotto {
 
-class HandledEventsFile;
 class HandlerWorker;
-struct HandlerJob;
 
 struct HandlerIdentity {
   std::string cluster;
@@ -62,19 +68,22 @@ class HandlerRunner {
   using Clock = std::chrono::steady_clock;
   using Answer = std::function<void(std::string payload)>;
 
+  // Gets the kEventsMissed events that the runner detects itself. It must not call the runner.
+  using OnMissed = std::function<void(const Event& event)>;
+
   HandlerRunner(std::vector<HandlerConfig> handlers, HandlerIdentity identity,
-                std::vector<Tag> tags, LogSink log);
+                const std::vector<Tag>& tags, LogSink log, OnMissed on_missed = {});
   ~HandlerRunner();
   HandlerRunner(const HandlerRunner&) = delete;
   HandlerRunner& operator=(const HandlerRunner&) = delete;
 
   // Reads the state file, and queues the runs that the previous process left. Call it before the
   // first event. `is_new_host` applies if there is no file. Without this call, nothing is stored.
-  void Load(const std::string& state_dir, bool is_new_host);
+  void Load(const std::string& state_dir, bool is_new_host, uint32_t boot_number);
   // Stores changes in the background, and retries a failed write. Call it every few seconds.
   void Tick();
   // As InternalNodeOptions::on_join_history.
-  void OnJoinHistory(std::span<const Hash256> ids);
+  void OnJoinHistory(std::span<const UserEvent> events);
 
   // `what` is the event's word as the log has it, "member_died"; `member` is the row it is about,
   // null where there is none.
@@ -86,34 +95,60 @@ class HandlerRunner {
   bool OnQuery(const HandlerMessage& message, Clock::time_point deadline, Answer answer);
 
   // Unchanged handlers are not disturbed. A changed handler's run is terminated (SIGTERM, then
-  // SIGKILL), and its queue stays (handler_successors.h).
+  // SIGKILL), and its queue stays (handler_successors.h). The change is stored on return.
   void Replace(std::vector<HandlerConfig> handlers);
   // While a start or a stop could interrupt their runs, user events should wait in the queues.
   void HoldUserEvents(bool hold);
   // Terminates all runs, starts no more, and stores the queues.
   void Stop();
-  void SetTags(std::vector<Tag> tags);
+  void SetTags(const std::vector<Tag>& tags);
   std::vector<HandlerStats> Stats() const;
 
  private:
-  // These four need the mutex.
-  bool Offer(const HandlerJob& job, const std::function<bool(const HandlerWorker&)>& skips = {});
-  HandlerJob MakeJob(std::string_view event, std::string what) const;
-  HandlerJob MakeUserEventJob(std::shared_ptr<QueuedEvent> event) const;
-  std::vector<HandlerConfig> Configs() const;
+  struct Handler {
+    std::shared_ptr<HandlerWorker> worker;
+    HandlerPast past;
+  };
 
-  void Restore(const std::vector<HandlerQueue>& queues);
-  void Store();
-  std::string Encode() const;
+  // The methods up to EndReplay need the mutex.
+  std::vector<HandlerConfig> Configs() const;
+  Handler MakeHandler(HandlerConfig config);
+  // Returns whether a stored queue has lost events.
+  bool Restore(const StoredHandlers& stored);
+  // Returns whether a handler wants the job.
+  bool Offer(const HandlerJobRef& job);
+  HandlerJobRef MakeJob(HandlerJob job) const;
+  HandlerJobRef MakeUserEventJob(const std::shared_ptr<QueuedEvent>& event) const;
+  HandlerJobRef MakeNotice(std::string line) const;
+  // Returns whether it dropped an event.
+  bool ShortenQueues(size_t bytes_max);
+  void ReportLoss(std::string detail);
+  void AnnounceLoss();
+  void EndReplay();
+
+  HandledEventsFile::Content CopyState() const;
   void LogDropped(const HandlerConfig& handler, size_t count, const char* reason) const;
 
   const HandlerIdentity identity_;
   const LogSink log_;
-  std::unique_ptr<HandledEventsFile> file_;  // null before Load; never flushed with the mutex held
-  mutable std::mutex mutex_;                 // guards what follows
-  std::vector<Tag> tags_;
+  const OnMissed on_missed_;
+  HandledEventsFile file_;  // never flushed with the mutex held
+  std::atomic<size_t> queued_bytes_{0};
+  mutable std::mutex mutex_;  // guards what follows
+  std::shared_ptr<const HandlerVariables> node_variables_;
   HandledEvents handled_;
-  std::vector<std::shared_ptr<HandlerWorker>> workers_;
+  std::vector<Handler> handlers_;
+  uint32_t boot_number_ = 0;
+  // False from a crash until the end of the replay: handled_ may lack events that had arrived.
+  bool is_record_complete_ = true;
+  bool has_unstored_triggers_ = false;
+  std::set<Hash256> replayed_;  // the members held these when this process joined
+  std::set<Hash256> awaited_;   // those of them that handled_ lacks
+  int replay_ticks_ = 0;        // until the replay counts as ended
+  bool has_missed_while_down_ = false;
+  // A burst of losses is announced once for each tick.
+  std::optional<Event> unannounced_loss_;
+  bool may_announce_loss_ = true;
   uint64_t workers_made_ = 0;
   bool holds_user_events_ = false;
   bool is_stopped_ = false;

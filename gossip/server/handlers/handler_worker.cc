@@ -2,8 +2,8 @@
 
 #include <pthread.h>
 
-#include <algorithm>
 #include <filesystem>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/start_thread.h"
@@ -14,14 +14,25 @@
 namespace sotto {
 namespace {
 
-// A batch is given out at once; more waits for the next run.
-constexpr size_t kBatchMax = 256;
+HandlerVariables VariablesOfJob(const HandlerJob& job) {
+  HandlerVariables variables = *job.node_variables;
+  variables.append_range(job.variables);
+  variables.emplace_back("SOTTO_EVENT", job.what.substr(0, job.what.find(':')));
+  variables.emplace_back("SOTTO_COUNT", absl::StrCat(job.count));
+  if (const QueuedEvent* const event = job.user_event.get()) {
+    variables.emplace_back("SOTTO_USER_EVENT", event->name);
+    variables.emplace_back("SOTTO_FROM", event->from);
+    variables.emplace_back("SOTTO_LAMPORT", absl::StrCat(event->lamport));
+    variables.emplace_back("SOTTO_REPLAYED", event->replayed ? "1" : "0");
+  }
+  return variables;
+}
 
 }  // namespace
 
-HandlerWorker::HandlerWorker(HandlerConfig config, uint64_t number, std::function<void()> store,
-                             LogSink log)
-    : store_(std::move(store)), log_(std::move(log)), setup_(MakeSetup(std::move(config))) {
+HandlerWorker::HandlerWorker(HandlerConfig config, uint64_t number, HandledEventsFile* file,
+                             std::atomic<size_t>* all_bytes, LogSink log)
+    : file_(file), log_(std::move(log)), setup_(MakeSetup(std::move(config))), queue_(all_bytes) {
   stats_.worker = number;
   EnsureThread().IgnoreError();  // each event tries again
 }
@@ -37,27 +48,44 @@ std::shared_ptr<HandlerWorker::Setup> HandlerWorker::MakeSetup(HandlerConfig con
   return setup;
 }
 
-bool HandlerWorker::Wants(std::string_view what) const {
-  return std::ranges::any_of(
-      config().on, [what](const std::string& trigger) { return TriggerMatches(trigger, what); });
+bool HandlerWorker::Offer(const HandlerJobRef& job, bool ignore_limit) {
+  std::unique_lock lock(mutex_);
+  const absl::Status started = EnsureThread();
+  if (!started.ok() && !ignore_limit && !job->is_notice) {
+    lock.unlock();
+    Finish(*setup_, started, "");
+    return false;
+  }
+  if (!ignore_limit && !queue_.HasRoomFor(*job, config().queue)) {
+    CountDrop(lock, absl::StrCat(config().queue.value_or(HandlerQueue::kUnstoredMax),
+                                 " events are queued, which is the handler's limit"));
+    return false;
+  }
+  queue_.Push(job);
+  // All idle handlers then share one write, which has no payload.
+  if (started.ok() && job->is_stored()) TakeNext();
+  changed_.notify_all();
+  return true;
 }
 
-void HandlerWorker::Offer(const HandlerJob& job, bool ignore_limit) {
+size_t HandlerWorker::QueuedBytes() const {
+  const std::lock_guard lock(mutex_);
+  return queue_.bytes();
+}
+
+void HandlerWorker::DropNewestUserEvent() {
   std::unique_lock lock(mutex_);
-  if (const absl::Status status = EnsureThread(); !status.ok() && !ignore_limit) {
-    lock.unlock();
-    return Finish(*setup_, status, "");
-  }
-  if (ignore_limit || std::cmp_less(jobs_.size(), config().queue)) {
-    jobs_.push_back(job);
-    changed_.notify_all();
-    return;
-  }
+  queue_.DropNewestUserEvent();
+  CountDrop(lock, absl::StrCat("the queued user events have reached the limit of ",
+                               HandlerQueue::kAllBytesMax >> 20,
+                               " MiB, and this handler has the longest queue"));
+}
+
+void HandlerWorker::CountDrop(std::unique_lock<std::mutex>& lock, std::string_view reason) {
   const uint64_t dropped = ++stats_.dropped;
   lock.unlock();
   Warn(codes::kHandlerQueueFull,
-       absl::StrCat(config().run.front(), ": ", config().queue,
-                    " events are queued, which is the handler's limit; ", dropped,
+       absl::StrCat(config().run.front(), ": ", std::string(reason), "; ", dropped,
                     " dropped so far"),
        "");
 }
@@ -73,13 +101,7 @@ size_t HandlerWorker::Change(HandlerConfig config, uint64_t number) {
   std::exchange(setup_, MakeSetup(std::move(config)))->stop.Stop();
   stats_ = HandlerStats();
   stats_.worker = number;
-  size_t dropped = 0;
-  std::erase_if(jobs_, [&](const HandlerJob& job) {
-    if (Wants(job.what)) return false;
-    dropped += job.user_event ? 1 : 0;
-    return true;
-  });
-  return dropped;
+  return queue_.KeepOnly([this](const HandlerJob& job) { return Wants(job.what); });
 }
 
 void HandlerWorker::AwaitOldRun() {
@@ -98,14 +120,14 @@ void HandlerWorker::Join() {
   if (thread_.joinable()) thread_.join();
 }
 
-HandlerQueue HandlerWorker::Queue() const {
+StoredHandler HandlerWorker::Queue() const {
   const std::lock_guard lock(mutex_);
-  HandlerQueue queue;
-  queue.handler = config();
-  for (const HandlerJob& job : jobs_) {
-    if (job.user_event) queue.events.push_back(job.user_event);
+  StoredHandler stored{.config = config()};
+  for (const HandlerJobRef& job : queue_.jobs()) {
+    if (job->user_event) stored.events.push_back(job->user_event);
+    if (job->is_notice) stored.notice = job->input;
   }
-  return queue;
+  return stored;
 }
 
 HandlerStats HandlerWorker::Stats() const {
@@ -113,7 +135,7 @@ HandlerStats HandlerWorker::Stats() const {
   HandlerStats out = stats_;
   out.on = config().on;
   out.program = config().run.front();
-  out.waiting = jobs_.size();
+  out.waiting = queue_.jobs().size();
   return out;
 }
 
@@ -124,47 +146,41 @@ absl::Status HandlerWorker::EnsureThread() {
 
 void HandlerWorker::Run() {
   pthread_setname_np(pthread_self(), "sotto-handler");
-  while (const std::optional<HandlerJob> job = Next()) {
-    if (!job->user_event || Commit(*job)) RunOne(*job, *running_);
+  std::unique_lock lock(mutex_);
+  for (TakeNext(); job_ != nullptr || !stopping_; TakeNext()) {
+    if (job_ == nullptr) {
+      changed_.wait(lock);
+      continue;
+    }
+    lock.unlock();
+    if (!job_->is_stored() || Commit()) RunOne(*job_, *running_);
+    lock.lock();
+    job_ = nullptr;
+    running_ = nullptr;
+    changed_.notify_all();
   }
 }
 
-std::optional<HandlerJob> HandlerWorker::Next() {
-  std::unique_lock lock(mutex_);
-  running_ = nullptr;
-  changed_.notify_all();
-  const auto first = [this] {
-    return std::ranges::find_if(
-        jobs_, [this](const HandlerJob& job) { return !job.user_event || !holds_user_events_; });
-  };
-  changed_.wait(lock, [&] { return stopping_ || first() != jobs_.end(); });
-  if (stopping_) return std::nullopt;
+void HandlerWorker::TakeNext() {
+  if (job_ != nullptr || stopping_) return;
+  job_ = queue_.Pop(holds_user_events_, config().batch);
+  if (job_ == nullptr) return;
   running_ = setup_;
   running_->stop.Open();
-  auto next = first();
-  HandlerJob job = std::move(*next);
-  next = jobs_.erase(next);
-  if (job.user_event) job.user_event->has_started = true;
-  // Only neighbours of one kind: the order of events stays.
-  while (config().batch && job.may_batch && job.count < kBatchMax && next != jobs_.end() &&
-         next->what == job.what) {
-    job.input += next->input;
-    ++job.count;
-    next = jobs_.erase(next);
-  }
-  return job;
+  if (job_->user_event) job_->user_event->has_started = true;
+  if (job_->is_stored()) change_ = file_->MarkChanged();
 }
 
 // The write precedes the run, because the handler may restart sottod or the host.
-bool HandlerWorker::Commit(const HandlerJob& job) {
-  store_();
+bool HandlerWorker::Commit() {
+  file_->Await(change_);
   {
     const std::lock_guard lock(mutex_);
     if (!stopping_ && !holds_user_events_ && running_ == setup_) return true;
     // A stop or a reload began during the write, and would terminate the run at once.
-    if (Wants(job.what)) jobs_.push_front(job);
+    if (Wants(job_->what)) queue_.Push(job_, /*is_first=*/true);
   }
-  store_();
+  file_->Await(file_->MarkChanged());
   return false;
 }
 
@@ -178,9 +194,8 @@ void HandlerWorker::RunOne(const HandlerJob& job, const Setup& setup) {
   }
   ProgramRun run;
   run.argv = setup.config.run;
-  run.environment = job.environment;
-  run.environment.emplace_back("SOTTO_COUNT", absl::StrCat(job.count));
-  run.input = job.input;
+  run.environment = VariablesOfJob(job);
+  run.input = job.user_event ? job.user_event->payload : job.input;
   run.output_bytes_max = job.answer ? kAnswerBytesMax : 0;
   run.timeout = std::chrono::milliseconds(setup.config.timeout.millis());
   std::error_code error;

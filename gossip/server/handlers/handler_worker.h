@@ -6,52 +6,42 @@
 #ifndef SOTTO_GOSSIP_SERVER_HANDLERS_HANDLER_WORKER_H_
 #define SOTTO_GOSSIP_SERVER_HANDLERS_HANDLER_WORKER_H_
 
-#include <chrono>
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
-#include <deque>
-#include <functional>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
-#include <utility>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/handlers/handled_events.h"
+#include "gossip/server/handlers/handled_events_file.h"
 #include "gossip/server/handlers/handler_process.h"
+#include "gossip/server/handlers/handler_queue.h"
 #include "gossip/server/handlers/handler_runner.h"
 #include "sotto/log.h"
 
 namespace sotto {
 
-// One event for one or several handlers.
-struct HandlerJob {
-  std::string what;  // as for TriggerMatches
-  bool may_batch = false;
-  std::vector<std::pair<std::string, std::string>> environment;
-  std::string input;
-  size_t count = 1;
-  HandlerRunner::Clock::time_point deadline = HandlerRunner::Clock::time_point::max();
-  HandlerRunner::Answer answer;             // null: not a query
-  std::shared_ptr<QueuedEvent> user_event;  // null: not a user event
-};
-
 class HandlerWorker {
  public:
-  // The worker's thread calls `store` after a user event has left the queue, and before its run.
-  HandlerWorker(HandlerConfig config, uint64_t number, std::function<void()> store, LogSink log);
+  // `file` and `all_bytes` (handler_queue.h) must outlive the worker. The worker has `file` store
+  // that a job has left the queue before it runs that job.
+  HandlerWorker(HandlerConfig config, uint64_t number, HandledEventsFile* file,
+                std::atomic<size_t>* all_bytes, LogSink log);
   ~HandlerWorker();
 
   const HandlerConfig& config() const { return setup_->config; }
-  bool Wants(std::string_view what) const;
-  // A job from the previous process may exceed the queue's limit.
-  void Offer(const HandlerJob& job, bool ignore_limit = false);
-  // While user events are held, other jobs pass them.
+  bool Wants(std::string_view what) const { return HasTriggerFor(config().on, what); }
+  // Returns false if it drops the job. One from the previous process may exceed the queue's limit.
+  bool Offer(const HandlerJobRef& job, bool ignore_limit = false);
+  // For the limit of all queues.
+  size_t QueuedBytes() const;
+  void DropNewestUserEvent();
+  // While user events and notices are held, other jobs pass them.
   void HoldUserEvents(bool hold);
 
   // Terminates the current run, and resets the counters. It keeps the jobs that `config` wants, and
@@ -63,7 +53,7 @@ class HandlerWorker {
   void Stop();
   void Join();
 
-  HandlerQueue Queue() const;
+  StoredHandler Queue() const;
   HandlerStats Stats() const;
 
  private:
@@ -75,21 +65,26 @@ class HandlerWorker {
   static std::shared_ptr<Setup> MakeSetup(HandlerConfig config);
   absl::Status EnsureThread();
   void Run();
-  // Blocks, and sets running_. Returns nothing once the worker stops.
-  std::optional<HandlerJob> Next();
+  // Needs the mutex. If the worker is idle, it moves the next job from the queue to job_.
+  void TakeNext();
   // Stores that the job has started. Returns false if it must wait after all.
-  bool Commit(const HandlerJob& job);
+  bool Commit();
+  // Unlocks `lock`.
+  void CountDrop(std::unique_lock<std::mutex>& lock, std::string_view reason);
   void RunOne(const HandlerJob& job, const Setup& setup);
   void Finish(const Setup& setup, const absl::Status& status, const std::string& error_text);
   void Warn(const std::string& code, const std::string& message, const std::string& error_text);
 
-  const std::function<void()> store_;
+  HandledEventsFile* const file_;
   const LogSink log_;
   mutable std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
-  std::shared_ptr<Setup> setup_;    // the owner may read it without the mutex
-  std::shared_ptr<Setup> running_;  // of the current run; the thread may read it without the mutex
-  std::deque<HandlerJob> jobs_;
+  std::shared_ptr<Setup> setup_;  // the owner may read it without the mutex
+  // These three belong to the current run, during which the thread may read them without the mutex.
+  std::shared_ptr<Setup> running_;
+  HandlerJobRef job_;
+  uint64_t change_ = 0;  // that took job_ from the stored queue
+  HandlerQueue queue_;
   HandlerStats stats_;
   bool holds_user_events_ = false;
   bool stopping_ = false;

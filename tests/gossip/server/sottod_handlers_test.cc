@@ -26,13 +26,11 @@
 
 #include "gossip/agent/diagnostics/reverse_ping.h"
 #include "gossip/server/config/handlers.h"
-#include "gossip/server/handlers/handled_events.h"
 #include "gossip/server/handlers/handler_process.h"
 #include "gossip/server/handlers/handler_runner.h"
 #include "gossip/server/handlers/handler_successors.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
-#include "store/files/state_directory.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -563,199 +561,11 @@ TEST_F(RunnerTest, TheEndOfTheDaemonIsTheEndOfItsPrograms) {
   EXPECT_FALSE(IsRunning(ReadFile(pid)));
 }
 
-// ---- once per event -----------------------------------------------------------------------------
-
-class StoredRunnerTest : public RunnerTest {
- protected:
-  // It appends each payload to the file `name`.out.
-  HandlerConfig Recorder(const std::string& name) {
-    return Config({"user_event:deploy"}, name, "echo $(cat) >> " + dir_.File(name + ".out"));
-  }
-
-  void Restart(std::vector<HandlerConfig> handlers, bool is_new_host = false) {
-    runner_.reset();
-    Start(std::move(handlers));
-    runner_->Load(state_, is_new_host);
-  }
-
-  // The runs that follow the last event prove that nothing else was queued.
-  std::string RunsOf(const std::string& name) {
-    const size_t last = ++last_;
-    runner_->OnUserEvent(Numbered("gw-9", last));
-    const std::string end = std::to_string(last) + "\n";
-    const std::string path = dir_.File(name + ".out");
-    EXPECT_TRUE(Eventually([&] { return ReadFile(path).ends_with(end); }, seconds(20)));
-    std::string runs;
-    for (const std::string& line : LinesOf(ReadFile(path))) {
-      if (line.size() < 4) runs += line + " ";
-    }
-    return runs;
-  }
-
-  std::string state_ = dir_.path();
-  size_t last_ = 1000;
-};
-
-TEST_F(StoredRunnerTest, AnEventIsRecordedBeforeItsHandlerStarts) {
-  Restart({Config({"user_event:deploy"}, "h",
-                  "cat " + dir_.File("handled-events") + " > " + dir_.File("out"))});
-  runner_->OnUserEvent(Numbered("gw-3", 2));
-  ASSERT_TRUE(WaitForRuns(1));
-  EXPECT_THAT(Out(), HasSubstr(" gw-3\n"));
-}
-
-TEST_F(StoredRunnerTest, HeldEventsWaitForTheNextProcessButMemberEventsDoNot) {
-  HandlerConfig handler = Recorder("h");
-  const HandlerConfig members = Config({"*"}, "m", "echo $SOTTO_EVENT >> " + dir_.File("out"));
-  Restart({handler, members});
-  runner_->HoldUserEvents(true);
-  for (size_t i = 1; i <= 3; ++i) runner_->OnUserEvent(Numbered("gw-2", i));
-  Died("gw-3");
-  ASSERT_TRUE(WaitForRuns(1));
-  EXPECT_EQ(Out(), "member_died\n");
-  handler.queue = 2;
-  Restart({handler, Recorder("added")});
-  EXPECT_TRUE(runner_->OnUserEvent(Numbered("gw-2", 2))) << "a member sends it again";
-  ASSERT_TRUE(WaitForRuns(3));
-  EXPECT_EQ(RunsOf("h"), "1 2 3 ");
-}
-
-TEST_F(StoredRunnerTest, TheQueueOfARemovedHandlerIsDroppedAndLogged) {
-  Restart({Recorder("stays"), Recorder("goes")});
-  runner_->HoldUserEvents(true);
-  runner_->OnUserEvent(Numbered("gw-2", 1));
-  runner_->Replace({Recorder("stays")});
-  EXPECT_THAT(Log(), HasSubstr("handler_events_dropped"));
-  Restart({Recorder("goes"), Recorder("stays")});
-  runner_->OnUserEvent(Numbered("gw-2", 1));
-  EXPECT_EQ(RunsOf("stays"), "1 ");
-  EXPECT_EQ(RunsOf("goes"), "");
-}
-
-TEST_F(StoredRunnerTest, OnlyAHandlerWithHistoryRunsForEventsFromBeforeTheJoin) {
-  Restart({}, /*is_new_host=*/true);
-  runner_->OnUserEvent(Numbered("gw-2", 1));
-  runner_->OnJoinHistory({});
-  HandlerConfig history = Recorder("history");
-  history.history = true;
-  for (int start = 0; start < 2; ++start) {
-    Restart({Recorder("plain"), history});
-    runner_->OnUserEvent(Numbered("gw-2", 1));
-    EXPECT_EQ(RunsOf("plain"), "");
-    EXPECT_EQ(RunsOf("history"), "1 ");
-  }
-}
-
-TEST_F(StoredRunnerTest, AnAddedHandlerRunsNoOldEventAfterANewerOne) {
-  Restart({});
-  runner_->OnUserEvent(Numbered("gw-2", 1));
-  runner_->Replace({Recorder("h")});
-  runner_->OnUserEvent(Numbered("gw-2", 2));
-  EXPECT_EQ(RunsOf("h"), "2 ");
-  Restart({Recorder("h")});
-  for (size_t i = 1; i <= 2; ++i) runner_->OnUserEvent(Numbered("gw-2", i));
-  EXPECT_EQ(RunsOf("h"), "2 ");
-}
-
-TEST_F(StoredRunnerTest, TheFirstJoinIsRememberedUntilAndAfterItHappens) {
-  Restart({Recorder("h")}, /*is_new_host=*/true);
-  Restart({Recorder("h")});
-  runner_->OnJoinHistory(std::vector{Numbered("gw-2", 1).id});
-  Restart({Recorder("h")});
-  runner_->OnJoinHistory(std::vector{Numbered("gw-2", 1).id, Numbered("gw-2", 2).id});
-  for (size_t i = 1; i <= 2; ++i) {
-    UserEvent event = Numbered("gw-2", i);
-    event.replayed = true;
-    runner_->OnUserEvent(event);
-  }
-  EXPECT_EQ(RunsOf("h"), "2 ");
-}
-
-TEST_F(StoredRunnerTest, AFailedWriteDelaysNoRunAndIsRetried) {
-  state_ = dir_.File("state");
-  Restart({Recorder("h")});
-  runner_->OnUserEvent(Numbered("gw-2", 1));
-  EXPECT_EQ(RunsOf("h"), "1 ");
-  EXPECT_THAT(LinesOf(Log()), ElementsAre(HasSubstr("handled_events_not_written")));
-  ASSERT_EQ(mkdir(state_.c_str(), 0700), 0);
-  runner_->Tick();
-  EXPECT_TRUE(Eventually([&] { return !ReadFile(state_ + "/handled-events").empty(); }));
-  Restart({Recorder("h")});
-  EXPECT_TRUE(runner_->OnUserEvent(Numbered("gw-2", 1)));
-}
-
-TEST_F(StoredRunnerTest, ADamagedFileIsReportedAndReplaced) {
-  Restart({});
-  runner_->OnUserEvent(Numbered("gw-2", 1));
-  runner_.reset();
-  std::ofstream(dir_.File("handled-events"), std::ios::app) << "x";
-  Restart({});
-  EXPECT_FALSE(runner_->OnUserEvent(Numbered("gw-2", 1)));
-  Restart({});
-  EXPECT_TRUE(runner_->OnUserEvent(Numbered("gw-2", 1)));
-  EXPECT_THAT(LinesOf(Log()), ElementsAre(HasSubstr("handled_events_lost")));
-}
-
-using HandledVerdict = HandledEvents::Verdict;
-
 HandlerConfig HandlerOn(const std::string& event, std::vector<std::string> run) {
   HandlerConfig config;
   config.on = {"user_event:" + event};
   config.run = std::move(run);
   return config;
-}
-
-TEST(HandledEvents, ABusySenderDoesNotDisplaceTheEventsOfOthers) {
-  constexpr size_t kLast = HandledEvents::kPerSenderMax + 1;
-  HandledEvents before;
-  before.Add(Numbered("quiet", 0), true);
-  for (size_t i = 1; i <= kLast; ++i) before.Add(Numbered("busy", i), true);
-  std::vector<HandlerQueue> queues;
-  const HandledEvents after = HandledEvents::Decode(before.Encode({}), &queues);
-  EXPECT_EQ(after.Judge(Numbered("quiet", 0)), HandledVerdict::kHandled);
-  EXPECT_EQ(after.Judge(Numbered("busy", 1)), HandledVerdict::kNew);
-  EXPECT_EQ(after.Judge(Numbered("busy", 2)), HandledVerdict::kHandled);
-  EXPECT_EQ(after.Judge(Numbered("busy", kLast)), HandledVerdict::kHandled);
-}
-
-TEST(HandledEvents, RunsOfThePreviousReleaseDiscardTheStoredQueues) {
-  HandledEvents before;
-  HandlerQueue queue{HandlerOn("deploy", {"/x"}), {}};
-  for (size_t i = 1; i <= 3; ++i) {
-    before.Add(Numbered("gw-2", i), true);
-    queue.events.push_back(ToQueuedEvent(Numbered("gw-2", i)));
-  }
-  queue.events[0]->has_started = true;
-  const auto line = [&](size_t index) { return queue.events[index]->id + " gw-2\n"; };
-  const std::string body = before.Encode({queue});
-  EXPECT_THAT(body, HasSubstr(line(0)));
-  EXPECT_THAT(body, Not(HasSubstr(line(1)))) << "0.9.0 runs it";
-
-  std::vector<HandlerQueue> queues;
-  const HandledEvents after = HandledEvents::Decode(body + line(1), &queues);
-  EXPECT_TRUE(queues.empty());
-  EXPECT_EQ(after.Judge(Numbered("gw-2", 1)), HandledVerdict::kHandled);
-  EXPECT_EQ(after.Judge(Numbered("gw-2", 2)), HandledVerdict::kHandled);
-  EXPECT_EQ(after.Judge(Numbered("gw-2", 3)), HandledVerdict::kNew);
-}
-
-TEST_F(HandlerTest, TheLargestQueuesLeaveTheStateFileReadable) {
-  std::vector<HandlerQueue> queues(2, {HandlerOn("deploy", {"/x"}), {}});
-  for (size_t i = 0; i < 20'000; ++i) {
-    UserEvent event = Numbered(std::string(63, 'n'), i);
-    event.payload.resize(kUserEventBytesMax);
-    queues[i / 10'000].events.push_back(ToQueuedEvent(event));
-  }
-  const StateDirectory directory(dir_.path());
-  SOTTO_ASSERT_OK(directory.Write(StateFile::kHandledEvents, HandledEvents().Encode(queues)));
-  const absl::StatusOr<std::string> body = directory.Read(StateFile::kHandledEvents);
-  SOTTO_ASSERT_OK(body.status());
-  std::vector<HandlerQueue> read;
-  HandledEvents::Decode(*body, &read);
-  ASSERT_EQ(read.size(), 2u);
-  EXPECT_EQ(read[0].events.size(), 10'000u);
-  EXPECT_GT(read[1].omitted, 0u);
-  EXPECT_EQ(read[1].events.size() + read[1].omitted, 10'000u);
 }
 
 TEST(FindSuccessors, FollowsEditsRenamesAndDuplicates) {
