@@ -42,9 +42,9 @@ struct InternalNodeOptions : NodeOptions {
   // result with ApplyTags and ApplyState. Null: the change is published as it is.
   std::function<absl::Status(Node&, std::vector<Tag>)> merge_tags{};
   std::function<absl::StatusOr<uint64_t>(Node&, const StateUpdate&)> merge_services{};
-  // Gets the ids of the user events that a member held when this process joined, before they are
-  // delivered. Runs at least once at the join, under the node's lock.
-  std::function<void(const std::vector<Hash256>& ids)> on_join_history{};
+  // Gets the user events that a member held when this process joined, without their payloads,
+  // before they are delivered. Runs at least once at the join, under the node's lock.
+  std::function<void(const std::vector<UserEvent>& events)> on_join_history{};
 };
 
 class NodeInternals {
@@ -93,6 +93,8 @@ class NodeInternals {
   void ExpectMembersFor(std::chrono::milliseconds time);
   // The number of subscriptions with WatchOptions::answers_queries.
   size_t CountQueryHandlers() const;
+  // As Node::Answer, but it replies that nothing on this node handles the query.
+  absl::Status ReplyUnhandled(const QueryId& query);
   // Join, Leave, Send and Ping stop waiting, now and later, with NODE_NOT_READY.
   void CancelWaits();
 

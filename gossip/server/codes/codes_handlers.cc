@@ -15,16 +15,17 @@ constexpr CodeInfo kHandlersPages[] = {
      "The file is not executable, or the user cannot access a parent directory.",
      "Run `chmod +x PATH`, and check the parent directories with `namei -l PATH`."},
     {"HANDLER_NOT_STARTED", "The node cannot start the handler program.",
-     "The interpreter in the script's #! line is missing, the binary is for another architecture, "
-     "or the process limit was reached.",
-     "Run the program manually as the node's user, and check the process limit with `ulimit -u`."},
+     "The script has CRLF line ends or no #! line, its interpreter is missing, the binary is for "
+     "another architecture, or the process limit was reached.",
+     "Run `sotto config check`. Then run the program manually as the node's user, and check the "
+     "process limit with `ulimit -u`."},
     {"HANDLER_OUTPUT_TOO_LONG", "A query handler's output is too long to send as a response.",
      "Responses are limited to 1024 bytes. Longer output is rejected, not truncated.",
      "Make the handler print less, or print a path or URL that leads to the full result."},
     {"HANDLER_QUEUE_FULL", "A handler's queue is full, so events were dropped.",
      "Events arrive faster than the handler processes them.",
-     "Make the handler faster. Alternatively, set batch = true or a larger queue in its "
-     "[[handler]] section."},
+     "Make the handler faster. Alternatively, set batch = true in its [[handler]] section, or "
+     "raise or remove its queue setting."},
     {"HANDLER_STOPPED", "A handler was terminated before it finished.",
      "The node shut down, or a reload changed or removed the handler.",
      "No action is needed if the shutdown or reload was intended."},
@@ -62,7 +63,7 @@ constexpr CodeInfo kHandlersPages[] = {
     {"PING_UNANSWERED", "The member did not reply over UDP or TCP.",
      "Its daemon or host is down, or the network between the two nodes is broken.",
      "Check `sotto members show NAME` and `sotto reach`."},
-    {"QUERY_UNANSWERED", "No member responded to the query.",
+    {"QUERY_UNANSWERED", "No member answered the query.",
      "No member matches the filter, has a handler for the query, or is reachable.",
      "Check `sotto members`, `sotto reach`, and the [[handler]] sections on the queried members."},
     {"query", "This node received a query.",
