@@ -120,6 +120,7 @@ class ForumTest(unittest.TestCase):
             self.assertEqual(forums.ask(other, "visits"), f"0 visits, without {leader}")
         self.wait_for("the finding ends",
                       lambda: forums.call(host, "status")["health"] != "critical")
+        self.assertEqual(forums.stop(leader), 0, forums.log(leader))
 
 
 if __name__ == "__main__":

@@ -35,7 +35,7 @@ void RunForumThroughChaos(uint64_t seed) {
     const uint64_t dice = chaos.Random(10);
     if (dice == 0) page = text;
     if (dice == 0) forum.pages.Invalidate("home");
-    if (dice == 1) forum.bans.Set(UserOf(chaos.Random(kUsers)), text, version);
+    if (dice == 1) forum.bans.Set(UserOf(chaos.Random(kUsers)), text, version).IgnoreError();
     if (dice == 2) forum.CountVisits([](const Forum::Visits&) {});
     forum.Visit("home");
     if (forum.leader.Token() && std::exchange(led_at, sim.Now()) == sim.Now()) {
@@ -81,7 +81,8 @@ struct ForumsTest : testing::Test {
 
 TEST_F(ForumsTest, AnEntryOutlivesEveryReplicaThatHadIt) {
   StartAll({"n0"});
-  forums[0]->bans.Set("eve", "spam", 1);
+  ASSERT_TRUE(forums[0]->bans.Set("eve", "spam", 1).ok());
+  EXPECT_FALSE(forums[0]->bans.Set("eve", std::string(300'000, 'x'), 2).ok());
   sim.RunFor(1s);
   for (uint32_t node = 0; node < kNodes; ++node) {
     sim.Restart(node);
@@ -96,7 +97,7 @@ TEST_F(ForumsTest, ALimitedMembersCopyIsIgnored) {
   sim.SetGroup(3, {"guests"});
   for (uint32_t node = 0; node < 3; ++node) sim.SetRules(node, rules);  // n3 ignores its limit
   StartAll({"n0"});
-  forums[3]->bans.Set("alice", "forged", 1);
+  ASSERT_TRUE(forums[3]->bans.Set("alice", "forged", 1).ok());
   sim.Restart(1);
   Start(1);
   sim.RunFor(10s);
@@ -114,6 +115,14 @@ TEST_F(ForumsTest, ALeaderThatIsCutOffStepsAsideOnce) {
   EXPECT_FALSE(sim.RunUntil(leads, 19s));
   ASSERT_TRUE(sim.RunUntil(leads, 5s));
   EXPECT_FALSE(sim.RunUntil([&] { return !leads(); }, 120s));
+}
+
+TEST_F(ForumsTest, AReplicaThatGetsTheLockWhileItIsCutOffStepsAside) {
+  StartAll({"n1"});
+  const auto leads = [&] { return forums[1]->leader.Token().has_value(); };
+  sim.Partition({{1}, {0, 2, 3}});
+  ASSERT_TRUE(sim.RunUntil(leads, 30s));
+  EXPECT_TRUE(sim.RunUntil([&] { return !leads(); }, 2s));
 }
 
 TEST_F(ForumsTest, ACallToAllNamesTheMembersWithoutANumber) {

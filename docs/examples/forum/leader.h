@@ -7,6 +7,7 @@
 
 #include <sotto/cluster.h>
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -21,9 +22,12 @@ class Leader {
   ~Leader() { stop_.request_stop(); }
 
   absl::Status Start() {
-    watch_ = cluster_.Watch([this](const sotto::WatchItem& item) { OnView(*item.view); },
-                            {.takes_earlier_events = false});
-    return Request();
+    auto lease = cluster_.leases().Request("forum-leader", {.ttl = kTtl});
+    if (!lease.ok()) return lease.status();
+    const std::lock_guard lock(mutex_);
+    lease_ = *std::move(lease);
+    cluster_.After(kTtl / 10, [this] { Check(); }, stop_.get_token());
+    return absl::OkStatus();
   }
 
   // Set while this node leads. Check it before each action, and pass it to the database.
@@ -39,32 +43,27 @@ class Leader {
   }
 
  private:
-  absl::Status Request() {
-    auto lease = cluster_.leases().Request("forum-leader", {.ttl = sotto::kDefaultLeaseTtl});
-    if (!lease.ok()) return lease.status();
-    const std::lock_guard lock(mutex_);
-    lease_ = *std::move(lease);
-    return absl::OkStatus();
-  }
+  static constexpr std::chrono::seconds kTtl{10};
 
-  void OnView(const sotto::NodeView& view) {
-    const bool was_cut_off = is_cut_off_;
-    is_cut_off_ = view.standing.isolated || view.standing.minority;
-    if (was_cut_off || !is_cut_off_ || !Token()) return;
-    // A sole survivor looks cut off too. If nobody takes the lock meanwhile, it leads again.
-    const auto ask_again = [this] { Request().IgnoreError(); };
-    cluster_.After(2 * sotto::kDefaultLeaseTtl, ask_again, stop_.get_token());
+  void Check() {
+    const std::shared_ptr<const sotto::NodeView> view = cluster_.View();
+    const bool is_cut_off = view->standing.isolated || view->standing.minority;
+    // A sole survivor looks cut off too. It keeps the lock if nobody else has taken it.
+    const bool has_rival = Name().value_or(cluster_.name()) != cluster_.name();
+    if (!is_cut_off || has_rival) has_stepped_aside_ = false;
+    if (!is_cut_off || !Token() || std::exchange(has_stepped_aside_, true)) {
+      return cluster_.After(kTtl / 10, [this] { Check(); }, stop_.get_token());
+    }
+    cluster_.After(2 * kTtl, [this] { Start().IgnoreError(); }, stop_.get_token());
     const std::lock_guard lock(mutex_);
     lease_.reset();
   }
 
   sotto::Cluster& cluster_;
   std::stop_source stop_;
-  bool is_cut_off_ = false;   // only callbacks use it
-  mutable std::mutex mutex_;  // guards lease_
+  bool has_stepped_aside_ = false;  // only callbacks use it
+  mutable std::mutex mutex_;        // guards lease_
   std::unique_ptr<sotto::Lease> lease_;
-  // The last member is destroyed first, so no callback can see a partly destroyed object.
-  std::unique_ptr<sotto::Cluster::Subscription> watch_;
 };
 
 #endif  // SOTTO_DOCS_EXAMPLES_FORUM_LEADER_H_

@@ -1,9 +1,12 @@
 // forumd runs one replica of the forum. It takes its settings from SOTTO_* variables.
 // Each line of its standard input is a command, in place of a real API:
 //   get PAGE | changed PAGE | ban USER REASON | banned USER | leader | visits
+#include <poll.h>
 #include <sotto/server.h>
+#include <unistd.h>
 
 #include <chrono>
+#include <cstdio>
 #include <fstream>
 #include <iostream>
 #include <sstream>
@@ -40,7 +43,7 @@ void RunCommand(Forum& forum, const std::string& line) {
   } else if (command == "changed") {
     forum.pages.Invalidate(name);
   } else if (command == "ban") {
-    forum.bans.Set(name, reason, now / std::chrono::microseconds(1));
+    Print(forum.bans.Set(name, reason, now / std::chrono::microseconds(1)).ToString());
   } else if (command == "banned") {
     Print(forum.bans.Get(name).value_or("no"));
   } else if (command == "leader") {
@@ -52,13 +55,25 @@ void RunCommand(Forum& forum, const std::string& line) {
   }
 }
 
+// Runs until SIGTERM, SIGINT, `sotto leave` or the end of the input.
+void ServeCommands(sotto::Server& server, Forum& forum) {
+  std::setvbuf(stdin, nullptr, _IONBF, 0);  // poll() cannot see buffered lines
+  pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
+  while (!server.WaitForStop(std::chrono::milliseconds(0))) {
+    if (poll(&input, 1, /*timeout=*/100) <= 0) continue;
+    std::string line;
+    if (!std::getline(std::cin, line)) return;
+    RunCommand(forum, line);
+  }
+}
+
 absl::Status Run() {
-  const auto server = sotto::Server::Start({.log = sotto::StderrLog()});
+  const auto server = sotto::Server::Start({.log = sotto::StderrLog(), .handle_signals = true});
   if (!server.ok()) return server.status();
   {
     const auto forum = Forum::Start((*server)->agent().cluster(), LoadPage);
     if (!forum.ok()) return forum.status();
-    for (std::string line; std::getline(std::cin, line);) RunCommand(**forum, line);
+    ServeCommands(**server, **forum);
   }  // releases the lock
   return (*server)->Leave(std::chrono::seconds(5));
 }

@@ -1,7 +1,7 @@
 // A small map on every node. An entry outlives its author, for as long as any node has it.
 //
-// A node publishes its changes. After a start or a gap, it fetches the other nodes' copies.
-// A whole copy must fit into 1 MiB. Any thread may call any method.
+// A node publishes its changes. After a start or a gap, it fetches the other nodes' copies,
+// and publishes the result if they differ. Any thread may call any method.
 #ifndef SOTTO_DOCS_EXAMPLES_FORUM_SHARED_MAP_H_
 #define SOTTO_DOCS_EXAMPLES_FORUM_SHARED_MAP_H_
 
@@ -9,12 +9,14 @@
 
 #include <chrono>
 #include <compare>
+#include <cstddef>
 #include <cstdint>
 #include <iomanip>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <sstream>
 #include <stop_token>
 #include <string>
@@ -43,8 +45,14 @@ class SharedMap {
   }
 
   // The highest version of a key wins. The time of the change is a good one.
-  void Set(const std::string& key, const std::string& value, int64_t version) {
-    Publish(Merge(Format(key, {version, value})));
+  absl::Status Set(const std::string& key, const std::string& value, int64_t version) {
+    const std::string change = Format(key, {version, value});
+    if (Copy().size() + change.size() > kBytesMax) {
+      return absl::ResourceExhaustedError("the shared map is full");
+    }
+    Merge(change);
+    Publish(change);
+    return absl::OkStatus();
   }
 
   std::optional<std::string> Get(const std::string& key) const {
@@ -62,6 +70,8 @@ class SharedMap {
 
   static constexpr char kName[] = "forum-map";  // of the topic and of the call
   static constexpr std::chrono::seconds kPatience{5};
+  // A copy must fit into a reply of 1 MiB, also after the sides of a partition have merged.
+  static constexpr size_t kBytesMax = size_t{256} << 10;
 
   static std::string Format(const std::string& key, const Entry& entry) {
     std::ostringstream text;
@@ -76,22 +86,16 @@ class SharedMap {
     return text;
   }
 
-  // Returns the entries that were new here.
-  std::string Merge(const std::string& text) {
+  void Merge(const std::string& text) {
     const std::lock_guard lock(mutex_);
     std::istringstream input(text);
-    std::string news;
     std::string key;
     for (Entry entry; input >> std::quoted(key) >> entry.version >> std::quoted(entry.value);) {
-      if (entries_.contains(key) && entry <= entries_[key]) continue;
-      entries_[key] = entry;
-      news += Format(key, entry);
+      if (!entries_.contains(key) || entry > entries_[key]) entries_[key] = entry;
     }
-    return news;
   }
 
   void Publish(const std::string& changes) {
-    if (changes.empty()) return;
     if (!cluster_.topics().Publish(kName, changes, {}).ok()) cluster_.topics().ReportLoss(kName);
   }
 
@@ -106,14 +110,16 @@ class SharedMap {
   void OnCopies(const std::vector<sotto::MemberReply>& copies) {
     is_fetching_ = false;
     bool has_failed = false;
+    std::set<std::string> distinct;
     for (const sotto::MemberReply& copy : copies) {
       // A limited host may not be allowed to change the map, so its copy must not change it either.
       if (copy.is_limited) continue;
-      // The copy's node may end next, and this one may then be the last that has these entries.
-      if (copy.payload.ok()) Publish(Merge(*copy.payload));
+      if (copy.payload.ok()) Merge(*distinct.insert(*copy.payload).first);
       const bool has_no_map = sotto::ErrorCode(copy.payload.status()) == "MESSAGE_REFUSED";
       has_failed |= !copy.payload.ok() && !has_no_map;
     }
+    // A node that lacks an entry may never get a gap of its own, as when it has not met the author.
+    if (distinct.size() > 1) Publish(Copy());
     if (has_failed) {
       is_fetching_ = true;
       const auto retry = [this] {
