@@ -170,7 +170,10 @@ void BusDriver::StartCall(std::shared_ptr<OutgoingCall> call,
 void BusDriver::Call(std::optional<std::string_view> member, std::string_view name,
                      std::string payload, std::chrono::milliseconds timeout,
                      OutgoingCall::Done done, std::stop_token stop) {
-  if (fork_.InChild()) return;  // no callback runs there
+  if (fork_.InChild()) {  // the child has no thread for callbacks
+    return OutgoingCall::Hand(
+        {{.member = std::string(member.value_or(name_)), .payload = fork_.Check()}}, done);
+  }
   StartCall(
       std::make_shared<OutgoingCall>(name, std::move(done), std::move(stop), runner_, backlog_),
       member, std::move(payload), timeout);
@@ -179,20 +182,16 @@ void BusDriver::Call(std::optional<std::string_view> member, std::string_view na
 std::vector<MemberReply> BusDriver::CallAndWait(std::optional<std::string_view> member,
                                                 std::string_view name, std::string payload,
                                                 std::chrono::milliseconds timeout) {
-  MemberReply failure{.member = std::string(member.value_or(name_)), .payload = std::string()};
-  if (fork_.InChild()) {
-    failure.payload = fork_.Check();
-    return {failure};
-  }
   const auto self = shared_from_this();
   const auto result = std::make_shared<FirstResult<std::vector<MemberReply>>>();
   Call(member, name, std::move(payload), timeout, result, {});
   auto replies = result->Take(std::clamp(timeout, {}, kWaitMax) + kBlockingCallGrace);
   if (replies) return *std::move(replies);
-  failure.ran = MemberReply::Ran::kMaybe;
-  failure.payload = CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
-                               "this node's event loop has not ended the call, which may have run");
-  return {failure};
+  return {
+      {.member = std::string(member.value_or(name_)),
+       .ran = MemberReply::Ran::kMaybe,
+       .payload = CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
+                             "this node's event loop has not ended the call, which may have run")}};
 }
 
 void BusDriver::RemoveCancelledCalls() {

@@ -75,9 +75,10 @@ absl::Status BusDriver::CheckLeaveFlush() {
 }
 
 void BusDriver::AwaitSends(Instant end, std::function<void()> then) {
-  if (is_stopped_ || !HasOpenSends() || host_.Now() >= end) return then();
-  waiters_[next_waiter_++] = {[this] { return !HasOpenSends(); }, std::move(then), true,
-                              [end] { return end; }};
+  // A caller ends its calls when it hears of the leave, which can overtake a large reply.
+  const auto is_done = [this] { return !HasOpenSends() && !machine_.HasRepliesOnTheirWay(); };
+  if (is_stopped_ || is_done() || host_.Now() >= end) return then();
+  waiters_[next_waiter_++] = {is_done, std::move(then), true, [end] { return end; }};
   StepLater();
 }
 

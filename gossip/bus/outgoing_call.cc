@@ -104,9 +104,7 @@ void OutgoingCall::SetResult(size_t index, const bus::SendFinished& finished) {
 
 void OutgoingCall::Release(std::shared_ptr<OutgoingCall> call) {
   if (call.use_count() > 1) return;
-  if (const auto* waiter = std::get_if<Waiter>(&call->done_)) {
-    return (*waiter)->Set(std::move(call->replies_));
-  }
+  if (call->is_blocking()) return Hand(std::move(call->replies_), call->done_);
   for (const MemberReply& reply : call->replies_) {
     call->reply_bytes_ +=
         reply.payload.ok() ? reply.payload->size() : reply.payload.status().message().size();
@@ -114,18 +112,19 @@ void OutgoingCall::Release(std::shared_ptr<OutgoingCall> call) {
   call->backlog_->reply_bytes += call->reply_bytes_;
   // The callbacks' thread gets the only reference, so it destroys what `done` has captured.
   const std::shared_ptr<CallbackRunner> runner = call->cancellation_.runner();
-  runner->Post([call = std::move(call)] { call->RunDone(); });
+  runner->Post([call = std::move(call)] {
+    call->cancellation_.RunUnlessRequested([&] { Hand(std::move(call->replies_), call->done_); });
+  });
 }
 
-void OutgoingCall::RunDone() {
-  cancellation_.RunUnlessRequested([this] {
-    if (const auto* one = std::get_if<Cluster::ReplyCallback>(&done_); one != nullptr && *one) {
-      (*one)(std::move(replies_.front()));
-    }
-    if (const auto* all = std::get_if<Cluster::RepliesCallback>(&done_); all != nullptr && *all) {
-      (*all)(std::move(replies_));
-    }
-  });
+void OutgoingCall::Hand(std::vector<MemberReply> replies, const Done& done) {
+  if (const auto* one = std::get_if<Cluster::ReplyCallback>(&done)) {
+    if (*one) (*one)(std::move(replies.front()));
+  } else if (const auto* all = std::get_if<Cluster::RepliesCallback>(&done)) {
+    if (*all) (*all)(std::move(replies));
+  } else {
+    std::get<Waiter>(done)->Set(std::move(replies));
+  }
 }
 
 }  // namespace sotto

@@ -47,12 +47,12 @@ class OutgoingCall {
   MemberReply& reply(size_t index) { return replies_[index]; }
   void SetResult(size_t index, const bus::SendFinished& finished);
 
+  // Gives `replies` to `done` on this thread.
+  static void Hand(std::vector<MemberReply> replies, const Done& done);
   // Hands the results over if `call` is the last reference. Each open request has one.
   static void Release(std::shared_ptr<OutgoingCall> call);
 
  private:
-  void RunDone();
-
   const std::string name_;
   Done done_;
   const std::shared_ptr<CallBacklog> backlog_;

@@ -35,6 +35,9 @@ inline constexpr size_t kSendBytesTotalMax = 4 * kSendBytesMax;
 inline constexpr size_t kOpenCallsMax = 1'024;
 // The calls of one member that a node remembers. A caller settles its calls late and in groups.
 inline constexpr size_t kKeptCallsMax = 4 * kOpenCallsMax;
+// One Settled covers this many calls or bytes of replies, so that a small call needs no own frame.
+inline constexpr size_t kSettleAfterCalls = 32;
+inline constexpr size_t kSettleAfterBytes = size_t{64} << 10;
 inline constexpr Duration kCallTimeoutMax = Duration::Minutes(10);
 
 // Consecutive messages. A batch without messages only advances the sequence.

@@ -64,7 +64,7 @@ Peer& Machine::AddPeer(const std::string& name, const BootId& boot_id) {
 void Machine::RemovePeer(Peer& peer) {
   EndStream(peer, peer.out.stream.id);
   EndStream(peer, peer.in.stream.id);
-  Finish(peer.name, peer.out.sends.FailAll(), "the member or this node has restarted");
+  Finish(peer.name, peer.out.sends.FailAll(), "the member was removed, or one side has restarted");
   if (peer.must_see_session || !peer.in.interest.topics.empty()) {
     has_forgotten_subscribers_ |= removed_subscribers_.size() == kRemovedSubscribersKept;
     if (!has_forgotten_subscribers_) removed_subscribers_.insert(peer.boot_id);

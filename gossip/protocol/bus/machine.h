@@ -166,6 +166,8 @@ class Machine {
   bool IsWindowFull(const BootId& to) const;
   // The call expires at the next Step(). Without `to`, it is one of CallSelf().
   void CancelCall(const std::optional<BootId>& to, uint64_t id);
+  // Whether a reply is unwritten, or is large and unconfirmed. Only connected callers count.
+  bool HasRepliesOnTheirWay() const;
   // No waiting message expires after `deadline`.
   void LimitSendDeadlines(Instant deadline);
   // The receipt gets the ticket's id.

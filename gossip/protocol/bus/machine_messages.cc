@@ -138,6 +138,14 @@ void Machine::FinishMessage(const Ticket& ticket, Receipt receipt) {
   }
 }
 
+bool Machine::HasRepliesOnTheirWay() const {
+  return std::ranges::any_of(active_ | std::views::values, [](const Peer* peer) {
+    const KeptCalls& calls = peer->in.calls;
+    return peer->status == Peer::kLiving && peer->in.stream.has_spoken &&
+           (calls.has_unwritten() || calls.bytes() >= kSettleAfterBytes);
+  });
+}
+
 // Written replies go first, because they have probably arrived. The caller with the most goes first
 // among the others, so that a frozen one cannot displace them. A peer with kept calls is active.
 void Machine::LimitKeptReplies(size_t added_bytes) {

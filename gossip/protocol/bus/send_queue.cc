@@ -5,13 +5,6 @@
 #include <utility>
 
 namespace sotto::bus {
-namespace {
-
-// One Settled covers this many calls or bytes of replies, so that a small call needs no own frame.
-constexpr size_t kSettleAfterCalls = 32;
-constexpr size_t kSettleAfterBytes = size_t{64} << 10;
-
-}  // namespace
 
 void SendQueue::Add(Message message, Instant deadline) {
   deadline_ = std::min(this->deadline(), deadline);

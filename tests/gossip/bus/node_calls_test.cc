@@ -115,6 +115,21 @@ TEST_F(NodeCallsTest, ALeaveWaitsForTheCallbacksOfRetries) {
   b_.reset();
 }
 
+TEST_F(NodeCallsTest, RepliesThatWereGivenBeforeALeaveArrive) {
+  constexpr int kCalls = 30;
+  std::vector<Call> kept;
+  Serve(*b_, "later", [&](const Call& call) { kept.push_back(call); });
+  std::atomic<int> answered = 0;
+  const Cluster::ReplyCallback done = [&](const MemberReply& one) { answered += one.payload.ok(); };
+  for (int i = 0; i < kCalls; ++i) caller().Call("b", "later", "", seconds(60), done, {});
+  ASSERT_EQ(Ask("echo", "behind them"), "behind them");
+  for (const Call& call : kept) call.Reply(std::string(size_t{1} << 20, 'x'));
+  EXPECT_EQ(b_->Leave(seconds(60)), absl::OkStatus());
+  b_.reset();
+  EXPECT_TRUE(Eventually([&] { return answered == kCalls; }));
+  a_.reset();
+}
+
 TEST_F(NodeCallsTest, ABlockingCallInACallbackFailsInsteadOfDeadlocking) {
   Serve(*a_, "nested", [this](const Call& call) { call.Reply(Ask("nested", "", "a")); });
   EXPECT_EQ(Ask("nested", "", "a"), "MUST_NOT_BLOCK");
