@@ -37,7 +37,8 @@ inline constexpr FindingKind kCallbackStuckKind = {
     .layer = "daemon",
     .level = kRed,
     .sentence = "a callback of the program on $0 does not return",
-    .remedy = "Record the stack of the thread sotto-callbacks on $0, and restart that program"};
+    .remedy = "Restart the program on $0. To record its stacks there first",
+    .command = "gdb -batch -ex 'thread apply all bt' -p PID"};
 inline constexpr auto kCallbackStuck =
     Case<1>(kCallbackStuckKind,
             "a callback of this program has run for $0 s, so it gets no messages, calls, events or "

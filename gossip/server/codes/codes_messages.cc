@@ -11,7 +11,9 @@ constexpr CodeInfo kMessagesPages[] = {
      "Respond with a reference to the data, or send the data as a direct message."},
     {"CALLBACK_STUCK", "A callback of the program that embeds the node has run for 15 s or more.",
      "It waits for a mutex, a database or a disk, or it loops. Callbacks run one at a time, so the "
-     "program gets no messages, calls, events or timers. The node stays ready and keeps its locks, "
+     "program gets no messages, calls, events or timers. Commands on this node that ask the "
+     "members, "
+     "such as a key rotation, miss their answers. The node stays ready and keeps its locks, "
      "because one message can block all replicas at once.",
      "Record the stack of the thread sotto-callbacks, and restart the program. Move slow work to "
      "another thread."},

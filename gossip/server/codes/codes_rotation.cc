@@ -144,7 +144,8 @@ constexpr CodeInfo kRotationPages[] = {
      "Automatic key rotation is disabled because another application also uses the Systems table.",
      "The table has rows that sotto did not write, for example from a Mattermost server. Such an "
      "application reads the key only at startup, so a rotation would disconnect it from its "
-     "peers. With separate databases, one such host pauses the schedule on all members.",
+     "peers. With separate databases, one such host pauses the schedule on all members. "
+     "If that host is gone, `sotto forget` ends the pause.",
      "If the rows belong to the program that embeds sotto, and nothing else reads the key, set "
      "store.sole_reader on every node. Otherwise stop the other application, run `sotto keys "
      "rotate`, and start the application again. To rotate automatically, move the cluster to its "

@@ -79,7 +79,7 @@ std::string KeyInUseText(const api::KeyInUse& key) {
   if (id.empty()) return "none";
   std::string text = "fp " + id + "  " + key.algorithm + "  generation " +
                      std::to_string(key.generation) + "  " + HumanCount(key.frames_sealed) +
-                     " messages encrypted";
+                     " packets encrypted";
   const uint64_t held = key.held;
   if (held > 1) text += ", " + std::to_string(held) + " keys installed";
   return text;
