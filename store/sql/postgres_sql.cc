@@ -585,7 +585,36 @@ class PostgresDriver : public SqlDriver {
     if (!libpq_checks_attrs && attrs != "any") {
       SOTTO_RETURN_IF_ERROR(CheckSessionAttrs(*connection, attrs, until.get()));
     }
+    if (!url_.schema.empty()) {
+      until.OnProgress();
+      SOTTO_RETURN_IF_ERROR(CheckSchema(*connection, until.get()));
+    }
     return connection;
+  }
+
+  // sotto sets no search path, because a pooler would not keep it. The role's own path must start
+  // with the URL's schema, or find Systems there.
+  absl::Status CheckSchema(SqlConnection& connection, SqlTime deadline) const {
+    const SqlParam wanted[] = {std::string_view(url_.schema)};
+    SOTTO_ASSIGN_OR_RETURN(
+        const SqlResult result,
+        connection.Run(
+            "SELECT concat(CASE WHEN n.oid IS NULL THEN format('CREATE SCHEMA %I AUTHORIZATION "
+            "%I; ', wanted, current_user) WHEN NOT has_schema_privilege(n.oid, 'USAGE') THEN "
+            "format('GRANT USAGE ON SCHEMA %I TO %I; ', wanted, current_user) END, format('ALTER "
+            "ROLE %I IN DATABASE %I SET search_path = %I, %s;', session_user, current_database(), "
+            "wanted, current_setting('search_path'))) FROM (SELECT ?::name) url(wanted) LEFT JOIN "
+            "pg_namespace n ON n.nspname = wanted WHERE wanted IS DISTINCT FROM current_schema() "
+            "AND NOT EXISTS (SELECT FROM pg_class c WHERE c.oid = to_regclass('systems') AND "
+            "c.relnamespace = n.oid)",
+            wanted, deadline));
+    const std::string* fix = result.Text(0, 0);
+    if (fix == nullptr) return absl::OkStatus();
+    return AdvisedError(
+        absl::StatusCode::kFailedPrecondition, codes::kStoreUrlInvalid,
+        absl::StrCat(url_.display, ": the URL has schema=", url_.schema, ", but the role ",
+                     url_.user, " uses another schema. Have the database administrator run `", *fix,
+                     "`"));
   }
 
   // Replaces the check of target_session_attrs in libpq 13, which knows only "read-write".

@@ -229,6 +229,8 @@ class ServerUrl {
             absl::StrCat(name, " must be one of ", absl::StrJoin(kSessionAttrs, ", ", AddWord)));
       }
       out_.session_attrs = value;
+    } else if (name == "schema") {
+      out_.schema = value;
     } else if (name == "port") {
       ports_ = value;
     } else if (name == "user" || name == "dbname") {

@@ -3,7 +3,7 @@
 //   sqlite:/absolute/path, sqlite:relative/path
 //   postgres://user@host[:port][,host[:port]…]/database    (or postgresql://)
 //     ?sslmode=verify-full|require|disable  ?sslrootcert=/file  ?host=/socket/directory  ?port=N
-//     ?target_session_attrs=…       ?connect_timeout=SECONDS
+//     ?target_session_attrs=…       ?connect_timeout=SECONDS  ?schema=NAME
 //   mysql://user@host[:port][,host[:port]…]/database
 //     ?ssl-mode=VERIFY_IDENTITY|REQUIRED|DISABLED  ?ssl-ca=/file  ?socket=/path
 //
@@ -45,6 +45,7 @@ struct StoreUrl {
   uint16_t port = 0;             // of a Unix socket
   std::string user;              // default: the name of this process's user
   std::string database;
+  std::string schema;  // PostgreSQL: the role must use it; empty: any
   bool tls = false;
   std::string ca_file;        // PEM, where `tls`
   std::string session_attrs;  // as libpq's target_session_attrs; empty: see server_list.h

@@ -1,8 +1,10 @@
 #include "store/sql/store_url_parameters.h"
 
+#include <algorithm>
 #include <span>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -34,6 +36,7 @@ constexpr UrlOption kOfPostgres[] = {
     {"dbname", Kind::kKnown},
     {"host", Kind::kKnown},
     {"port", Kind::kKnown},
+    {"schema", Kind::kKnown},
     {"sslmode", Kind::kKnown},
     {"sslrootcert", Kind::kKnown},
     {"target_session_attrs", Kind::kKnown},
@@ -94,6 +97,24 @@ constexpr UrlOption kOfMysql[] = {
     {"ssl-key", Kind::kRefused, kNoClientCertificate},
 };
 
+// They configure an application's own connection pool, or adapt its driver to a pooler.
+constexpr std::string_view kPoolSettings[] = {
+    // Prisma
+    "connection_limit", "max_connection_lifetime", "max_idle_connection_lifetime", "pgbouncer",
+    "socket_timeout", "statement_cache_size",
+    // Rails
+    "advisory_locks", "checkout_timeout", "idle_timeout", "keepalive", "max_age", "max_connections",
+    "min_connections", "pool", "prepared_statements", "reaping_frequency", "statement_limit",
+    // pgx
+    "default_query_exec_mode", "description_cache_capacity", "prefer_simple_protocol",
+    "statement_cache_capacity", "statement_cache_mode"};
+
+bool IsPoolSetting(std::string_view name) {
+  if (std::ranges::contains(kPoolSettings, name)) return true;
+  // A password must not pass for one, because the URL is shown.
+  return name.starts_with("pool_") && !absl::AsciiStrToLower(std::string(name)).contains("pass");
+}
+
 std::span<const UrlOption> RowsOf(SqlDialect dialect) {
   return dialect == SqlDialect::kMysql ? std::span<const UrlOption>(kOfMysql) : kOfPostgres;
 }
@@ -104,7 +125,7 @@ UrlParameter FindUrlParameter(SqlDialect dialect, std::string_view name) {
   for (const UrlOption& row : RowsOf(dialect)) {
     if (row.name == name) return {row.kind, row.why};
   }
-  return {};
+  return {IsPoolSetting(name) ? Kind::kIdle : Kind::kUnknown, {}};
 }
 
 std::string NearUrlParameters(SqlDialect dialect, std::string_view name) {

@@ -1,5 +1,5 @@
 // What stands behind the "?" of a server's URL: the words of libpq, of MySQL's clients, and of the
-// Go drivers that Mattermost's DataSource is for.
+// Go drivers that Mattermost's DataSource is for. Applications' pool settings are ignored.
 #ifndef SOTTO_STORE_SQL_STORE_URL_PARAMETERS_H_
 #define SOTTO_STORE_SQL_STORE_URL_PARAMETERS_H_
 

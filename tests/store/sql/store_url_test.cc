@@ -205,6 +205,17 @@ TEST(StoreUrl, TakesSeveralServersAsLibpqDoes) {
   EXPECT_EQ(maria->display, "mysql://h1:3306,[::1]:7/app");
 }
 
+TEST(StoreUrl, IgnoresPoolSettings) {
+  for (const std::string scheme : {"postgres", "mysql"}) {
+    const std::string url = scheme + "://me@db/app?";
+    SOTTO_EXPECT_OK(ParseStoreUrl(url + "pgbouncer=true&connection_limit=1&pool=5&pool_timeout=2"));
+    for (const char* refused : {"pool_password=x", "sslaccept=accept_invalid_certs"}) {
+      EXPECT_FALSE(ParseStoreUrl(url + refused).ok()) << refused;
+    }
+  }
+  EXPECT_EQ(ParseStoreUrl("postgres://me@db/app?schema=chat").value().schema, "chat");
+}
+
 TEST(StoreUrl, TakesWhatMattermostAndLibpqHave) {
   const auto url = ParseStoreUrl(
       "postgres://mmuser@localhost/mattermost?sslmode=disable&connect_timeout=10&"
