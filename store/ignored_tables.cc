@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/status_macros.h"
@@ -11,6 +12,7 @@
 #include "store/files/file_rules.h"
 #include "store/table_creation.h"
 #include "store/tables/owner_rows.h"
+#include "store/twin_tables.h"
 
 namespace sotto {
 namespace {
@@ -46,7 +48,7 @@ std::string HasOwnTablesSql(const char* schema) {
 
 // Unlike current_schemas, the setting includes the schemas that the role may not use.
 constexpr char kConfiguredPath[] =
-    "replace(current_setting('search_path'), '\"$user\"', quote_ident(session_user))";
+    "replace(current_setting('search_path'), '\"$user\"', quote_ident(current_user))";
 
 std::string ConfiguredPlaceSql(const char* schema) {
   return absl::StrCat("array_position(regexp_split_to_array(", kConfiguredPath,
@@ -155,6 +157,24 @@ std::string HowToUse(const IgnoredTable& table) {
                       " WHERE Name LIKE '", std::string(kClusterKeyRow), "%';`");
 }
 
+std::string CopyKeyToOwnRowSql(const std::string& from, const std::string& to,
+                               std::string_view own_row) {
+  const std::string row = absl::StrCat("'", std::string(own_row), "'");
+  return absl::StrCat("INSERT INTO ", to, " (Name, Value) SELECT ", row, ", Value FROM ", from,
+                      " WHERE Name IN (", row, ", '", std::string(kClusterKeyRow),
+                      "') ORDER BY Name DESC LIMIT 1;");
+}
+
+std::string UseTwinSql(const TwinTable& twin, SqlDialect dialect, std::string_view own_row) {
+  const std::string renamed = twin.used + "_replaced";
+  const std::string bare = renamed.substr(renamed.rfind('.') + 1);
+  const std::string sql =
+      absl::StrCat("ALTER TABLE ", twin.used, " RENAME TO ",
+                   dialect == SqlDialect::kMysql ? renamed : bare, "; ", twin.view_sql, ";");
+  if (own_row.empty() || !absl::EndsWithIgnoreCase(twin.view, ".systems")) return sql;
+  return absl::StrCat(sql, " ", CopyKeyToOwnRowSql(renamed, twin.view, own_row));
+}
+
 // The table is renamed, because an application with the same login may have written to it.
 std::string UnhideSql(const IgnoredTable& table, const std::string& name,
                       std::string_view own_row) {
@@ -165,10 +185,7 @@ std::string UnhideSql(const IgnoredTable& table, const std::string& name,
   absl::StrAppend(&sql, "GRANT SELECT, INSERT, UPDATE", is_systems ? "" : ", DELETE", " ON ",
                   table.name, " TO ", table.role, "; ");
   if (is_systems && !own_row.empty()) {
-    const std::string row = absl::StrCat("'", std::string(own_row), "'");
-    absl::StrAppend(&sql, "INSERT INTO ", table.name, " (Name, Value) SELECT ", row,
-                    ", Value FROM ", table.used, " WHERE Name IN (", row, ", '",
-                    std::string(kClusterKeyRow), "') ORDER BY Name DESC LIMIT 1; ");
+    absl::StrAppend(&sql, CopyKeyToOwnRowSql(table.used, table.name, own_row), " ");
   }
   return absl::StrCat(sql, "ALTER TABLE ", table.used, " RENAME TO ", name, "_replaced;");
 }
@@ -178,6 +195,7 @@ absl::StatusOr<std::optional<TableAdvice>> ReadHiddenTables(SqlTransaction& tran
   std::vector<std::string> problems, names, repairs;
   bool changes_path = false;
   for (const char* name : {"systems", "clusterdiscovery"}) {
+    if (transaction.dialect() != SqlDialect::kPostgres) break;
     SOTTO_ASSIGN_OR_RETURN(const auto tables, ListOnPostgres(transaction, name));
     const auto hidden = std::ranges::find_if(tables, &IgnoredTable::is_hidden);
     if (hidden == tables.end()) continue;
@@ -186,15 +204,29 @@ absl::StatusOr<std::optional<TableAdvice>> ReadHiddenTables(SqlTransaction& tran
     repairs.push_back(UnhideSql(*hidden, name, own_row));
     changes_path |= hidden->cause == IgnoredTable::Cause::kNotInPath;
   }
+  // The repair above changes which tables sotto uses, so twins wait until it is done.
+  std::vector<TwinTable> twins;
+  if (problems.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(twins, FindTwinTables(transaction));
+  }
+  for (const TwinTable& twin : twins) {
+    if (twin.used.empty()) continue;
+    problems.push_back(absl::StrCat(twin.used, " instead of ", twin.name));
+    names.push_back(twin.name);
+    repairs.push_back(UseTwinSql(twin, transaction.dialect(), own_row));
+  }
   if (problems.empty()) return std::nullopt;
   return TableAdvice{
       absl::StrCat("sotto uses ", absl::StrJoin(problems, ", and "),
-                   ". A key in a hidden table has no effect, and an application with the same "
-                   "search path does not see its rows"),
+                   twins.empty() ? ". A key in a hidden table has no effect, and an application "
+                                   "with the same search path does not see its rows"
+                                 : ". The names differ only in letter case, and the application's "
+                                   "rows have no effect"),
       absl::StrCat(
-          "If the application should use ", absl::StrJoin(names, " and "),
-          changes_path ? ", stop all nodes first," : ",", " have the database administrator run `",
-          absl::StrJoin(repairs, " "), "`", changes_path ? ", and start the nodes" : "",
+          twins.empty() ? "If the application should use " : "If sotto should use ",
+          absl::StrJoin(names, " and "), changes_path ? ", stop all nodes first," : ",",
+          " have the database administrator run `", absl::StrJoin(repairs, " "), "`",
+          changes_path ? ", and start the nodes" : "",
           ". Drop each renamed table once you have copied the application's rows from it")};
 }
 
@@ -250,7 +282,7 @@ std::optional<TableAdvice> FindOtherSystemsTables(Database& database) {
 
 absl::StatusOr<std::optional<TableAdvice>> FindHiddenTables(Database& database,
                                                             std::string_view own_row) {
-  if (database.dialect() != SqlDialect::kPostgres) return std::nullopt;
+  if (database.dialect() == SqlDialect::kSqlite) return std::nullopt;
   return TransactForValue(database, SqlMode::kRead, [own_row](SqlTransaction& transaction) {
     return ReadHiddenTables(transaction, own_row);
   });

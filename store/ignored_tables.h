@@ -25,9 +25,9 @@ struct TableAdvice {
 // catalog cannot be read.
 std::optional<TableAdvice> FindOtherSystemsTables(Database& database);
 
-// The Systems and ClusterDiscovery tables that sotto's own tables hide on PostgreSQL. Releases up
-// to 0.9.0 could create those. If `own_row` is not empty, the fix copies the cluster's key to that
-// row, for a cluster that cannot use the application's key.
+// The Systems and ClusterDiscovery tables that sotto's own tables hide on PostgreSQL, or else their
+// twins (twin_tables.h). Earlier releases could create such tables. If `own_row` is not empty, the
+// fix copies the cluster's key to that row, for a cluster that cannot use the application's key.
 absl::StatusOr<std::optional<TableAdvice>> FindHiddenTables(Database& database,
                                                             std::string_view own_row);
 

@@ -33,6 +33,7 @@
 #include "store/sql/sqlite_sql.h"
 #include "store/systems_rows.h"
 #include "store/systems_table.h"
+#include "store/twin_tables.h"
 
 namespace sotto {
 namespace {
@@ -248,6 +249,7 @@ absl::StatusOr<std::shared_ptr<Database>> OpenDatabase(std::string_view url,
 absl::Status CheckStore(Database& database, bool create) {
   absl::Status status = CheckSystemsTable(database);
   if (ErrorCode(status) != codes::kDbTableMissing) return status;
+  SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kRead, &CheckNoTwinTables));
   if (create) status = CreateSystemsTable(database);
   if (create && !IsNotAllowed(status)) return status;
   const std::optional<TableAdvice> other = FindOtherSystemsTables(database);

@@ -178,8 +178,8 @@ absl::Status CreateMissingTables(Database& database, SqlTime deadline) {
 
 bool IsNotAllowed(const absl::Status& status) {
   const std::string code = ErrorCode(status);
-  return code == codes::kSchemaNotAllowed || code == codes::kDbPermission ||
-         code == codes::kDbReadOnly;
+  return (code == codes::kSchemaNotAllowed && !absl::IsFailedPrecondition(status)) ||
+         code == codes::kDbPermission || code == codes::kDbReadOnly;
 }
 
 std::vector<TableDefinition> AllTables(SqlDialect dialect) {

@@ -41,6 +41,7 @@ absl::StatusOr<int64_t> ReadSchemaVersion(Database& database, SqlTime deadline);
 //   FAILED_PRECONDITION SCHEMA_NEWER        a later release has been here; nothing was touched
 //   PERMISSION_DENIED   SCHEMA_NOT_ALLOWED  this role may not make tables, or a new table would
 //                                           hide one from another role
+//   FAILED_PRECONDITION SCHEMA_NOT_ALLOWED  a missing table has a twin (twin_tables.h)
 //   and the codes of sql.h
 absl::Status EnsureSchema(Database& database, SqlTime deadline, int64_t version = kSchemaVersion);
 

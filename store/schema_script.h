@@ -11,7 +11,8 @@
 namespace sotto {
 
 // Creates the tables that the user of `url` does not find, and lets that user use all tables.
-// Running it again changes nothing.
+// Running it again changes nothing. It fails beside a twin (twin_tables.h). On PostgreSQL, it also
+// fails and changes nothing if the administrator may not grant a privilege.
 std::string SchemaScript(const StoreUrl& url);
 
 }  // namespace sotto

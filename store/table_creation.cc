@@ -9,6 +9,7 @@
 #include "sotto/coded_error.h"
 #include "store/schema.h"
 #include "store/sql/sql_internal.h"
+#include "store/twin_tables.h"
 
 namespace sotto {
 namespace {
@@ -87,6 +88,11 @@ std::string HasOnlyAClusterSql(std::string_view schema) {
 
 }  // namespace
 
+std::string SchemasOfPathSql(std::string_view role, std::string_view path) {
+  return absl::StrCat("(SELECT list FROM (SELECT ", std::string(role), ", ", std::string(path),
+                      ") p(rolname, path), LATERAL (", kSchemasOfPath, ") parsed(list))");
+}
+
 // The caller selects from kPostgresTables, and c is the table in `second`. A role counts only if it
 // would find that table but for the one in `first`. Another sotto cluster's table does not count.
 std::string RoleThatPrefersSql(std::string_view first, std::string_view second) {
@@ -122,6 +128,15 @@ std::string HidingReasonSql(std::string_view schema, std::string_view table) {
 absl::Status CreateUnresolvedTables(SqlTransaction& transaction,
                                     const std::vector<TableDefinition>& tables) {
   SOTTO_ASSIGN_OR_RETURN(const auto missing, SelectTablesToCreate(transaction, tables));
+  if (const absl::Status twins =
+          missing.empty() ? absl::OkStatus() : CheckNoTwinTables(transaction);
+      !twins.ok()) {
+    // A role that may create no table can run with Systems alone.
+    if (ErrorCode(twins) == codes::kSchemaNotAllowed) {
+      SOTTO_RETURN_IF_ERROR(CheckCreatePrivilege(transaction));
+    }
+    return twins;
+  }
   for (const TableDefinition& table : missing) {
     const absl::Status status = transaction.Run(table.create_sql).status();
     if (ErrorCode(status) == codes::kDbDuplicate) {

@@ -21,7 +21,8 @@ struct TableDefinition {
 };
 
 // Creates each table whose name does not resolve to a table or a view.
-// SCHEMA_NOT_ALLOWED if a new table would hide one from another role.
+// SCHEMA_NOT_ALLOWED if a new table would hide one from another role. Also the error of
+// CheckNoTwinTables.
 absl::Status CreateUnresolvedTables(SqlTransaction& transaction,
                                     const std::vector<TableDefinition>& tables);
 
@@ -30,6 +31,8 @@ absl::Status CheckMayCreateTables(Database& database);
 
 // PostgreSQL expressions. Their arguments are expressions too.
 //
+// The schemas in a search path, including those that do not exist or that the caller may not use.
+std::string SchemasOfPathSql(std::string_view role, std::string_view path);
 // A role whose configured search path has the schema `first` before `second`, or NULL.
 // The query must call the row of pg_class for the table in `second` by the name `c`.
 std::string RoleThatPrefersSql(std::string_view first, std::string_view second);

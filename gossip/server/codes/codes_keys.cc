@@ -314,7 +314,8 @@ constexpr CodeInfo kKeysPages[] = {
      "An upgraded node has migrated the shared database. This node made no changes to it.",
      "Upgrade this node."},
     {"SCHEMA_NOT_ALLOWED", "The database user is not allowed to create the missing tables.",
-     "The user can only read and write rows, which is enough once the tables exist.",
+     "The user can only read and write rows, which is enough once the tables exist. sotto also "
+     "refuses to create a table that would hide or duplicate an application's.",
      "Create the tables as the database owner, for example with `sotto store schema | sudo -u "
      "postgres psql DATABASE`."},
     {"SECRET_EMPTY", "A secret is empty or invalid.",

@@ -48,6 +48,7 @@
 #include "store/systems_table.h"
 #include "store/table_creation.h"
 #include "store/tables/key_table.h"
+#include "store/twin_tables.h"
 
 namespace sotto::cli {
 namespace {
@@ -165,7 +166,15 @@ absl::StatusOr<std::shared_ptr<Database>> CheckStoreUnused(const HostPlace& plac
   SetFileOwner(url, &options);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenDatabase(url, options));
   const absl::StatusOr<ClusterRows> rows = KeyTable(database, cluster).Read();
-  if (ErrorCode(rows.status()) == codes::kDbTableMissing) return database;
+  if (ErrorCode(rows.status()) == codes::kDbTableMissing) {
+    const absl::Status twins = database->Transact(SqlMode::kRead, &CheckNoTwinTables);
+    if (twins.ok()) return database;
+    // A role that may create no table can run with Systems alone.
+    if (CheckStore(*database, /*create=*/false).ok() && !CheckMayCreateTables(*database).ok()) {
+      return database;
+    }
+    return twins;
+  }
   SOTTO_RETURN_IF_ERROR(rows.status());
   if (rows->members.empty()) return database;
   absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kStoreNotEmpty,
