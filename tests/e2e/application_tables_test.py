@@ -77,6 +77,40 @@ class ServerCase(unittest.TestCase):
         wait_for("all nodes use the key", lambda: self.sql(query).split() == self.cluster.names,
                  interval_s=0.2, details=self.cluster.log_tails)
 
+    def follow_advice(self, text):
+        self.sql(re.search(r"`((?:ALTER|CREATE|GRANT|DELETE) [^`]*)`", text)[1])
+
+    def check_twins_are_refused(self, systems, discovery):
+        """The application has these two tables, in another letter case than sotto's."""
+        self.cluster.init("b")
+        source = f"sqlite:{next(self.cluster.home('b').rglob('sotto.db'))}"
+        copy = ("store", "copy", "--cluster", "edge", "--from", source, "--to", self.url)
+        for command in (self.init, lambda: self.sql(self.schema_sql()),
+                        lambda: self.cluster.local("b", *copy)):
+            self.assertRaisesRegex(Failure, "CREATE VIEW", command)
+        refusal = self.cluster.execute(*self.replica_command("r1"))
+        self.assertEqual(refusal.returncode, 78, refusal.stderr)
+        self.assertEqual(self.sql("SELECT count(*) FROM information_schema.tables "
+                                  "WHERE table_schema IN ('app', 'public')"), "2")
+        self.follow_advice(refusal.stderr.replace('\\"', '"'))
+        self.cluster.stop("b")
+        self.cluster.names.remove("b")
+        self.start_replica("r1")
+        self.wait_for_key(self.key)
+        wait_for("the row", lambda: self.sql(f"SELECT count(*) FROM {discovery}") == "1")
+        self.cluster.run("r1", "keys", "rotate", "--now")
+        self.assertNotIn(self.key, self.sql(f"SELECT * FROM {systems}"))
+        self.assertEqual(self.doctor("r1")["level"], "ok")
+
+    def check_doctor_repairs_twins(self):
+        self.sql(self.schema_sql())
+        self.init()
+        finding = self.doctor()
+        self.assertEqual(finding["level"], "WARN")
+        self.follow_advice(finding["fix"])
+        self.wait_for_key(self.key)
+        self.assertEqual(self.doctor()["level"], "ok")
+
     def expect_follows(self, table):
         self.wait_for_key(self.key)
         key = new_key()
@@ -117,9 +151,6 @@ class PostgresTest(ServerCase):
         rows = self.sql("\\connect app sotto\nSELECT Value FROM Systems WHERE Name = 'Version';"
                         "SELECT Id FROM ClusterDiscovery WHERE Type = 'chat'")
         self.assertEqual(rows.split(), ["9", "x"])
-
-    def follow_advice(self, text):
-        self.sql(re.search(r"`((?:ALTER|GRANT|DELETE) [^`]*)`", text)[1])
 
     def check_host(self, schema):
         output = self.init()
@@ -314,9 +345,83 @@ class PostgresTest(ServerCase):
         self.assertNotIn("Warning", self.init())
         self.expect_follows("chat.Systems")
 
-    def test_a_table_with_another_letter_case_is_named(self):
-        self.add_systems('"Systems"')
+    def test_an_unrelated_table_with_another_letter_case_is_named(self):
+        self.sql('CREATE TABLE "Systems" ("Name" text, "Planets" integer)')
         self.assertIn('public."Systems", because its name differs', self.init(start=False))
+
+    def add_quoted(self, table, columns):
+        self.sql(f'CREATE TABLE "{table}" ' + re.sub(r"(\(|, )([A-Z]\w+)", r'\1"\2"', columns))
+
+    def add_quoted_systems(self):
+        self.add_quoted("Systems", SYSTEMS)
+        self.sql(f"""INSERT INTO "Systems" VALUES ('{SHARED}', '{self.key}')""")
+
+    def test_quoted_tables_get_no_twins(self):
+        self.add_quoted_systems()
+        self.add_quoted("ClusterDiscovery", DISCOVERY)
+        self.check_twins_are_refused('"Systems"', '"ClusterDiscovery"')
+
+    def test_a_quoted_discovery_table_stops_only_a_role_that_would_create_another(self):
+        self.add_application("public")
+        self.sql("DROP TABLE ClusterDiscovery")
+        self.add_quoted("ClusterDiscovery", DISCOVERY)
+        self.assertRaisesRegex(Failure, "CREATE VIEW public.clusterdiscovery", self.init)
+        self.assertEqual(self.cluster.execute(*self.replica_command("r1")).returncode, 78)
+        self.sql("ALTER DATABASE app OWNER TO app")
+        self.assertIn("may not create sotto's tables", self.init())
+
+    def test_doctor_gives_the_repair_for_twins(self):
+        self.add_quoted_systems()
+        self.sql(f"CREATE TABLE Systems {SYSTEMS}")
+        self.check_doctor_repairs_twins()
+
+    def test_the_schema_sql_names_the_owner_if_the_administrator_may_not_grant(self):
+        self.sql("CREATE ROLE admin LOGIN; ALTER DATABASE app OWNER TO admin;"
+                 "CREATE SCHEMA chat AUTHORIZATION app; SET ROLE app;"
+                 f"CREATE TABLE chat.Systems {SYSTEMS};"
+                 f"INSERT INTO chat.Systems VALUES ('{SHARED}', '{self.key}')")
+        self.set_path('chat, "$user", public')
+        script = f"\\connect app admin\n{self.schema_sql()}"
+        self.assertRaisesRegex(Failure, "the owner app run `GRANT USAGE", self.sql, script)
+        self.sql("GRANT pg_read_all_data TO admin")  # its GRANT now only warns
+        with self.assertRaisesRegex(Failure, "the owner app run `GRANT SELECT") as refusal:
+            self.sql(script)
+        self.assertEqual(self.tables() + self.tables("clusterkeys"), ["chat"])
+        grants = re.findall("`(GRANT [^`]*)`", str(refusal.exception))
+        self.sql(f"\\connect app app\n{' '.join(grants)}\n{script}")
+        self.init()
+        self.expect_follows("chat.Systems")
+
+    def test_the_schema_sql_serves_the_role_that_the_login_acts_as(self):
+        self.sql("CREATE ROLE acting; GRANT acting TO sotto; CREATE SCHEMA acting;"
+                 "ALTER ROLE sotto IN DATABASE app SET role = acting")
+        self.sql(self.schema_sql())
+        self.init()
+        self.assertEqual(self.tables(), ["acting"])
+
+    def test_the_role_must_use_the_schema_in_the_url(self):
+        self.add_application("chat", is_granted=False)
+        self.url += "&schema=chat&pgbouncer=true&connection_limit=1"
+        self.assertRaisesRegex(Failure, "ALTER ROLE sotto", self.sql, self.schema_sql())
+        with self.assertRaisesRegex(Failure, "ALTER ROLE sotto") as refusal:
+            self.init()
+        self.follow_advice(str(refusal.exception))
+        self.sql(self.schema_sql())
+        self.check_host("chat")
+        self.cluster.local("a", "--config", self.cluster.config("a"), "config", "check")
+
+    def test_a_host_joins_with_its_own_url_and_replaces_no_key(self):
+        self.init()
+        token = self.cluster.invite("a", "b")
+        with self.assertRaisesRegex(Failure, "no member of cluster edge uses"):
+            self.cluster.join("b", token, "--store", self.url.replace("/app?", "/copy?"))
+        keys = "SELECT * FROM ClusterKeys; SELECT * FROM Systems"
+        before = self.sql(keys)
+        self.cluster.join("b", token, "--store", self.url)
+        self.cluster.wait_for_members()
+        self.assertEqual(self.sql(keys), before)
+        self.cluster.run("b", "keys", "rotate")
+        self.assertNotEqual(self.sql(keys), before)
 
     def hide_tables(self):
         """Leaves the database as 0.9.0 did."""
@@ -387,13 +492,22 @@ class MariadbTest(ServerCase):
         self.cluster.start("a")
         self.expect_follows("Systems")
 
-    def test_other_tables_are_named_and_a_view_selects_one(self):
-        self.sql("GRANT ALL ON app.* TO sotto")
+    def test_tables_in_lower_case_get_no_twins(self):
+        self.sql(f"GRANT ALL ON app.* TO sotto; CREATE TABLE clusterdiscovery {DISCOVERY}")
         self.add_systems("systems")
+        self.check_twins_are_refused("systems", "clusterdiscovery")
+
+    def test_doctor_gives_the_repair_for_twins(self):
+        self.add_systems("systems")
+        self.sql(f"CREATE TABLE Systems {SYSTEMS}")
+        self.check_doctor_repairs_twins()
+
+    def test_other_tables_are_named_and_a_view_selects_one(self):
+        self.sql("GRANT ALL ON app.* TO sotto; CREATE TABLE systems (Name VARCHAR(64))")
         self.add_systems("copy.Systems")
         output = self.init(start=False)
         self.assertIn("app.systems, because its name differs in letter case", output)
         self.assertIn("copy.Systems, because store.url names another database", output)
-        self.sql("DROP TABLE Systems; CREATE VIEW Systems AS SELECT Name, Value FROM systems")
+        self.sql("DROP TABLE Systems; CREATE VIEW Systems AS SELECT Name, Value FROM copy.Systems")
         self.cluster.start("a")
-        self.expect_follows("systems")
+        self.expect_follows("copy.Systems")

@@ -245,22 +245,25 @@ TEST_F(TokenRejoin, InitRefusesTheDatabaseOfARunningCluster) {
   EXPECT_EQ(repeated.exit, 0) << repeated.output;
 }
 
-TEST_F(TokenRejoin, APasswordIsIgnoredIfTheIssuerNamesNoDatabaseServer) {
+TEST_F(TokenRejoin, APasswordIsRefusedIfTheIssuerNamesNoDatabaseServer) {
   std::ofstream(folder_.File("password")) << "secret\n";
-  const std::vector<std::string> join = {"join",
-                                         Invite(1),
-                                         "--dir",
-                                         Dir(2),
-                                         "--name",
-                                         Name(2),
-                                         "--bind",
-                                         Bind(2),
-                                         "--password-file",
-                                         folder_.File("password")};
+  std::vector<std::string> join = {"join",
+                                   Invite(1),
+                                   "--dir",
+                                   Dir(2),
+                                   "--name",
+                                   Name(2),
+                                   "--bind",
+                                   Bind(2),
+                                   "--password-file",
+                                   folder_.File("password")};
+  const Result refused = Sotto(join);
+  EXPECT_NE(refused.exit, 0);
+  EXPECT_THAT(refused.output,
+              testing::AllOf(HasSubstr("add --store URL"), HasSubstr("omit --password-file")));
+  join.resize(join.size() - 2);
   const Result joined = Sotto(join);
   EXPECT_EQ(joined.exit, 0) << joined.output;
-  EXPECT_THAT(joined.output, HasSubstr("--password-file is not used"));
-  EXPECT_THAT(Sotto(join).output, HasSubstr("Nothing was changed."));
 }
 
 TEST_F(TokenRejoin, AMemberAcceptsATokenOfItsOwnClusterAndStaysOutAfterALeave) {

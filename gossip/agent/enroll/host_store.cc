@@ -19,6 +19,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 #include "store/open_store.h"
+#include "store/schema.h"
 #include "store/sql/store_url.h"
 #include "store/systems_table.h"
 #include "store/tables/first_key.h"
@@ -62,8 +63,17 @@ absl::StatusOr<std::shared_ptr<Database>> OpenOrCreate(const AgentConfig& config
   return database;
 }
 
-absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key,
-                             const KeyPolicy& policy) {
+// A loopback address can be a proxy for the server that the issuer's live members use.
+bool IsUsedByContact(const ClusterRows& rows, const AgentConfig& config, const Joined& joined) {
+  constexpr int64_t kRowInUseMs = 10 * 60'000;  // a member refreshes its row every minute
+  return IsServerStore(config) && std::ranges::any_of(rows.members, [&](const KeyMember& row) {
+           return row.name != config.node.name && row.last_seen_ms > UnixMillis() - kRowInUseMs &&
+                  std::ranges::contains(joined.contact_names, row.name);
+         });
+}
+
+absl::StatusOr<bool> Replace(const AgentConfig& config, const Joined& joined,
+                             const ClusterKeyRef& key, const KeyPolicy& policy) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
   KeyTable table(database, config.node.cluster);
   const absl::StatusOr<ClusterRows> rows = table.Read();
@@ -75,6 +85,7 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
         std::any_of(rows->members.begin(), rows->members.end(),
                     [&](const KeyMember& member) { return member.name != config.node.name; });
     if (has_other_members && rows->FindLive(key->id()) != nullptr) return false;
+    if (IsUsedByContact(*rows, config, joined)) return false;
     SOTTO_RETURN_IF_ERROR(table.ForgetMember(config.node.name).status());
     const auto delete_keys = [&](SqlTransaction& transaction) -> absl::Status {
       for (const KeyRow& row : rows->keys) {
@@ -127,6 +138,28 @@ absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
   return CheckStoreOwner(config, std::move(evidence), *database);
 }
 
+absl::Status CheckClusterUsesStore(const AgentConfig& config, const Joined& offer) {
+  SOTTO_ASSIGN_OR_RETURN(
+      const std::shared_ptr<Database> database,
+      OpenDatabase(config.store.url, StoreOptionsOf(config, ServiceOwner(config))));
+  const absl::StatusOr<ClusterRows> rows = KeyTable(database, config.node.cluster).Read();
+  if (rows.ok() && !rows->members.empty()) {
+    IdentityEvidence evidence = ReadIdentityEvidence(config, offer.authority_pem);
+    evidence.accepts_unknown_keys = true;
+    return CheckStoreOwner(config, std::move(evidence), *database);
+  }
+  if (ErrorCode(rows.status()) != codes::kDbTableMissing) SOTTO_RETURN_IF_ERROR(rows.status());
+  // A cluster whose role may create no table runs with Systems alone.
+  if (!rows.ok() && CheckStore(*database, /*create=*/false).ok() &&
+      IsNotAllowed(CheckMayCreateTables(*database))) {
+    return absl::OkStatus();
+  }
+  return WithLine(
+      SettingsDiffer("no member of cluster " + offer.cluster + " uses " + database->display_url(),
+                     "Name the members' database in --store"),
+      "why", "A join does not move the cluster's key to another database.");
+}
+
 absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {
   if (IsKeyWithheld(config, joined)) return true;
   if (!joined.bundle.store_url.empty() || IsRemoteStore(config)) return false;
@@ -134,10 +167,10 @@ absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined&
   const KeyPolicy policy = KeyPolicyOf(config, std::move(keks));
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
                          ParseClusterKeyText(joined.bundle.key, joined.cluster, policy));
-  const absl::StatusOr<bool> replaced = Replace(config, key, policy);
+  const absl::StatusOr<bool> replaced = Replace(config, joined, key, policy);
   const std::string code = ErrorCode(replaced.status());
   const bool is_damaged = code == codes::kDbCorrupt || code == codes::kDbNotADatabase;
-  return is_damaged && DeleteDefaultStore(config) ? Replace(config, key, policy) : replaced;
+  return is_damaged && DeleteDefaultStore(config) ? Replace(config, joined, key, policy) : replaced;
 }
 
 absl::Status StoreWithheldKey(const AgentConfig& config, const Joined& joined) {

@@ -15,6 +15,10 @@ namespace sotto {
 // JOIN_SETTINGS_DIFFER; codes of OpenDatabase for a database server on this host.
 absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer);
 
+// Whether the offer's cluster uses the configured database server. It changes nothing.
+// JOIN_SETTINGS_DIFFER, STORE_OTHER_CLUSTER, and the codes of OpenDatabase.
+absl::Status CheckClusterUsesStore(const AgentConfig& config, const Joined& offer);
+
 // Deletes this cluster's keys from the host's own store and imports the new key. Creates the store
 // if it is missing. Returns false, and changes nothing, if other members use the same store.
 absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined);

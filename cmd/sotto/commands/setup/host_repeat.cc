@@ -114,7 +114,7 @@ std::vector<std::string> Differences(const ConfiguredHost& host, const SetupRequ
     out.push_back("--store differs from store.url, " + RedactStoreUrl(config.store.url) + ".");
   }
   const std::string& password = request.options.password_file;
-  // `join` ignores the option if the issuer names no database server.
+  // `sotto run` and earlier releases ignore the option if the issuer names no database server.
   const bool is_ignored = request.what != "init" && SqlitePath(config.store.url).ok();
   if (!is_ignored && (config.store.password_file.empty() || HasOtherPassword(config, password))) {
     const auto shown = [](const std::string& path) { return MustHidePath(path) ? "…" : path; };

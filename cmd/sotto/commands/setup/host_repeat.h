@@ -27,7 +27,7 @@ absl::StatusOr<ConfiguredHost> FindConfiguredHost(const std::string& config_path
 struct SetupRequest {
   std::string what;  // the join token, or "init"
   const HostOptions& options;
-  std::string store_url = {}, profile = {};  // of `init`; empty: not given
+  std::string store_url = {}, profile = {};  // empty: not given
 };
 
 // Codes of AtomicWrite.

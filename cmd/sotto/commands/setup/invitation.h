@@ -15,7 +15,7 @@ inline std::string JoinDatabaseHint(const std::string& store_url) {
   if (store_url.empty() || store_url.starts_with("sqlite:")) return "";
   if (IsLocalServer(store_url)) {
     return "The database is on a loopback address or socket, so a new host will use its own SQLite "
-           "file.";
+           "file. If it reaches the same database, add --store URL to the join command.";
   }
   return "A new host needs the database password: add --password-file FILE to the join command.";
 }

@@ -79,7 +79,10 @@ void AddJoin(Verb& root) {
              "addresses for the running node to contact (default port: 7950)")
       .Text("--token-file", &flags->token_file, "FILE", "Read the token from this file");
   AddHostOptions(verb, flags.get(), "the address that reaches the inviting host");
-  verb.Switch("--new-ca", &flags->new_ca,
+  verb.Text("--store", &flags->store_url, "URL",
+            "The cluster's database as this host reaches it, such as through a local proxy "
+            "(default: the issuer's URL)")
+      .Switch("--new-ca", &flags->new_ca,
               "Rejoin a cluster with the same name whose CA this host does not know")
       .Switch(
           "--rejoin", &flags->rejoin,

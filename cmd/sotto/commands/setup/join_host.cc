@@ -23,6 +23,7 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/enroll/host_identity.h"
+#include "gossip/agent/enroll/host_store.h"
 #include "gossip/agent/enroll/join_client.h"
 #include "gossip/agent/enroll/token.h"
 #include "gossip/base/status_macros.h"
@@ -34,6 +35,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
+#include "store/sql/store_url.h"
 
 namespace sotto::cli {
 namespace {
@@ -46,6 +48,27 @@ absl::Status NeedsPassword(const std::string& url) {
                           "this cluster uses the database " + url + ", which needs a password"),
                "state", "This host is not configured yet. The token is still valid for it."),
       "do", "Run the same command with --password-file FILE (mode 0600).");
+}
+
+absl::Status NeedsStoreUrl() {
+  absl::Status status =
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kJoinSettingsDiffer,
+                 "--password-file is given, but the issuer names no database server");
+  status = WithLine(status, "why",
+                    "The issuer uses SQLite, or reaches its database at a loopback address or "
+                    "socket. It cannot know whether that URL works on this host.");
+  status = WithLine(status, "state", "This host is not configured yet. The token was not used.");
+  status = WithLine(status, "do", "To use the cluster's database, add --store URL.");
+  return WithLine(status, "do", "To keep the key in an SQLite file, omit --password-file.");
+}
+
+absl::Status CheckStoreOption(const std::string& text) {
+  if (text.empty()) return absl::OkStatus();
+  const absl::StatusOr<StoreUrl> url = ParseStoreUrl(text);
+  if (!url.ok()) return WithContext(url.status(), "--store");
+  if (url->dialect != SqlDialect::kSqlite) return absl::OkStatus();
+  return UsageStatus("--store needs the URL of a PostgreSQL or MySQL server",
+                     "Omit --store to keep the key in an SQLite file");
 }
 
 // Completes the settings of the options with the issuer's answer.
@@ -90,7 +113,8 @@ absl::StatusOr<Config> ConfigOf(const FirstConfig& first, const HostPlace& place
 // The configuration is written last, because it marks the host as set up.
 absl::Status WriteHost(const HostPlace& place, const SetupRequest& request,
                        const FirstConfig& first, const Joined& joined, const std::string& key_pem) {
-  if (!joined.bundle.store_url.empty() && first.params.password_file.empty()) {
+  if (!joined.bundle.store_url.empty() && first.params.password_file.empty() &&
+      request.store_url.empty()) {
     return NeedsPassword(joined.bundle.store_url);
   }
   SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(first, place));
@@ -139,6 +163,24 @@ absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
   return repeated;
 }
 
+// The checks that need the issuer's answer, and must not use up the token.
+absl::Status CheckOffer(const HostPlace& place, const JoinHostFlags& flags,
+                        const FirstConfig& first, const StorePassword& password, Joined offer) {
+  WipeJoinBundle(&offer);
+  SOTTO_RETURN_IF_ERROR(CheckWantedCluster(flags.cluster, offer));
+  if (!flags.store_url.empty()) {
+    offer.bundle.store_url = flags.store_url;
+    SOTTO_RETURN_IF_ERROR(password.Install());
+    SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(WithAnswer(first, offer), place));
+    SOTTO_RETURN_IF_ERROR(CheckClusterUsesStore(config, offer));
+  }
+  if (offer.bundle.store_url.empty() && !flags.password_file.empty() && !flags.may_drop_password) {
+    return NeedsStoreUrl();
+  }
+  if (!StateDirectory(place.state_dir).Has(StateFile::kNodeState)) return absl::OkStatus();
+  return CheckFormerNode(place, flags, first, offer);
+}
+
 absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
                                 const JoinHostFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
@@ -161,11 +203,10 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   PendingKey key(place.Pki("node.key"));
   SOTTO_RETURN_IF_ERROR(key.Open());
   const bool has_run = StateDirectory(place.state_dir).Has(StateFile::kNodeState);
-  if (has_run || !flags.cluster.empty()) {
+  if (has_run || !flags.cluster.empty() || !flags.store_url.empty() ||
+      !flags.password_file.empty()) {
     SOTTO_ASSIGN_OR_RETURN(Joined offer, Ask(token, place, name, &key, /*check_only=*/true));
-    WipeJoinBundle(&offer);
-    SOTTO_RETURN_IF_ERROR(CheckWantedCluster(flags.cluster, offer));
-    if (has_run) SOTTO_RETURN_IF_ERROR(CheckFormerNode(place, flags, first, offer));
+    SOTTO_RETURN_IF_ERROR(CheckOffer(place, flags, first, password, std::move(offer)));
   }
   SOTTO_ASSIGN_OR_RETURN(Joined joined, Ask(token, place, name, &key, /*check_only=*/false));
   // This request may have reached a different issuer than the check did.
@@ -174,6 +215,8 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
     return status;
   }
   UseAnsweringAddress(&joined);
+  // With a URL in the answer, the host reads the key from that database, and writes none to it.
+  if (!flags.store_url.empty()) joined.bundle.store_url = flags.store_url;
   first = WithAnswer(std::move(first), joined);
   AddDnsContacts(token, &first.params.join);
   const bool uses_password = !first.params.password_file.empty();
@@ -183,7 +226,8 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
         "loopback address or socket. This host keeps the cluster key in its own SQLite file.");
   }
   absl::Status written = uses_password ? password.Install() : absl::OkStatus();
-  if (written.ok()) written = WriteHost(place, {ToString(token), flags}, first, joined, key.pem());
+  const SetupRequest request{ToString(token), flags, flags.store_url};
+  if (written.ok()) written = WriteHost(place, request, first, joined, key.pem());
   WipeJoinBundle(&joined);
   SOTTO_RETURN_IF_ERROR(written);
   if (!flags.no_start && !place.IsEmbedded()) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
@@ -246,11 +290,16 @@ std::string DoneLine(const JoinedHost& host) {
 
 absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostOptions& options,
                          const std::string& cluster) {
-  return Join(context, token, JoinHostFlags{options, /*new_ca=*/false, cluster}).status();
+  JoinHostFlags flags{options, /*new_ca=*/false, cluster};
+  flags.may_drop_password = true;  // `sotto run` has no --store
+  return Join(context, token, flags).status();
 }
 
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags) {
   std::signal(SIGPIPE, SIG_IGN);  // the peer may disconnect during a write
+  if (const absl::Status valid = CheckStoreOption(flags.store_url); !valid.ok()) {
+    return context.Fail(valid);
+  }
   const std::string config = ExistingConfig(context, flags);
   if (config.empty()) IgnoreOtherConfig(context, flags);
   const absl::StatusOr<JoinedHost> host =

@@ -15,6 +15,8 @@ struct JoinHostFlags : HostOptions {
   std::string cluster = {};  // if not empty, the host joins only a cluster with this name
   bool rejoin = false;       // even if the host is a working member
   bool may_stop_locks = false;
+  std::string store_url = {};      // replaces the issuer's URL
+  bool may_drop_password = false;  // use SQLite despite --password-file, if there is no URL
 };
 
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags);

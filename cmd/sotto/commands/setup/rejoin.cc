@@ -341,7 +341,7 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   const AuthorityLock one_join_at_a_time(FolderOf(config_path));
   SOTTO_ASSIGN_OR_RETURN(const ConfiguredHost host, FindConfiguredHost(config_path));
   const Config& config = host.config;
-  const SetupRequest request{ToString(token), flags};
+  const SetupRequest request{ToString(token), flags, flags.store_url};
   const bool is_forced = flags.rejoin || flags.new_ca;
   const bool reuses_name = is_forced && token.is_for_group;
   const bool has_used_token =
