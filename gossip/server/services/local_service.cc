@@ -26,11 +26,11 @@ void LocalService::Define(ServiceConfig next) {
 }
 
 void LocalService::EndDrain() {
-  if (!std::exchange(draining, false) || !HasProbe(config)) return;
-  if (failure != ServiceReason::kNone && !is_rechecking) return;
+  if (!std::exchange(draining, false) || !config.check) return;
+  if (HasProbe(config) && failure != ServiceReason::kNone && !is_rechecking) return;
   failure = ServiceReason::kStarting;
   detail.clear();
-  is_rechecking = true;
+  is_rechecking = HasProbe(config);  // nobody waits for a report
   ++rechecks;
 }
 

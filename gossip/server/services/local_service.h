@@ -47,7 +47,8 @@ struct LocalService {
   void SetProgramRecord(const Service& record);
   // Replaces the definition. The health is kept if clients would reach the same backend.
   void Define(ServiceConfig next);
-  // The backend may have restarted during the drain, so a passing probe needs a recheck.
+  // The backend may have restarted during the drain, so a passing probe needs a recheck. A TTL
+  // check starts again, and needs a new report.
   void EndDrain();
   // Counts a result against the check's `rise` or `fall`. kNone is a success.
   void Count(ServiceReason result);

@@ -588,7 +588,10 @@ absl::Status ServiceRegistry::Commit(const Edit& edit) {
   for (const auto& [id, service] : next) {
     const auto old = services_.find(id);
     // The recheck publishes its result, so the others never see a healthy instance as failing.
-    if (old != services_.end() && old->second.rechecks != service.rechecks) continue;
+    if (service.is_rechecking && old != services_.end() &&
+        old->second.rechecks != service.rechecks) {
+      continue;
+    }
     const bool is_changed = old == services_.end() || old->second.Record() != service.Record();
     // An instance that does not fit must not block the change of another.
     if (is_changed && !unpublished_.contains(id)) update.offer.push_back(service.Record());

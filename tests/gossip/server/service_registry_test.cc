@@ -165,8 +165,7 @@ TEST(LocalService, OneResultDecidesAfterADrainOnlyIfItsProbePassed) {
   failing.Count(kNone);
   EXPECT_EQ(failing.Record().reason, kRefused);
   EXPECT_EQ(undrained(std::nullopt, kNone).Record().status, ServiceStatus::kPassing);
-  EXPECT_EQ(undrained(ServiceCheck{.ttl = Duration::Hours(1)}, kNone).Record().status,
-            ServiceStatus::kPassing);
+  EXPECT_EQ(undrained(ServiceCheck{.ttl = Duration::Hours(1)}, kNone).Record().reason, kStarting);
 }
 
 // The registry publishes into a document with the node's rules.
@@ -320,6 +319,30 @@ TEST_F(Registry, AnUndrainIgnoresACheckThatBeganEarlier) {
   EXPECT_EQ(registry_->Summary().checks_passed, 1U);
   backend.Reply(ok);  // the retry does not wait for the interval
   EXPECT_TRUE(Becomes("web", "passing"));
+}
+
+TEST_F(Registry, AnUndrainNeedsANewReportToATtlCheck) {
+  const ServiceConfig web = Named("web", 80, ServiceCheck{.ttl = Duration::Hours(1)});
+  Start();
+  SOTTO_ASSERT_OK(registry_->Add(web));
+  for (const bool is_whole_host : {false, true}) {
+    const auto undrain = [&] {
+      return is_whole_host ? registry_->UndrainHost()
+                           : registry_->SetDraining("web", false).status();
+    };
+    SOTTO_ASSERT_OK(registry_->SetDraining("web", true));
+    SOTTO_ASSERT_OK(registry_->Report("web", true));
+    SOTTO_ASSERT_OK(undrain());
+    EXPECT_EQ(Seen("web"), "starting");
+    EXPECT_FALSE(registry_->List().at("web").is_rechecking);
+    registry_->Stop(/*for_restart=*/true);
+    Start();
+    SOTTO_ASSERT_OK(registry_->Add(web));
+    EXPECT_EQ(Seen("web"), "starting");
+    SOTTO_ASSERT_OK(registry_->Report("web", true));
+    SOTTO_ASSERT_OK(undrain());
+    EXPECT_EQ(Seen("web"), "passing");
+  }
 }
 
 TEST_F(Registry, StoresNothingUntilItIsUsed) {
