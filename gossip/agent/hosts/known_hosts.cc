@@ -302,8 +302,13 @@ std::string KnownHosts::AnswerReset(const std::string& sender, const std::string
   const std::shared_ptr<const NodeView> view = env_.View();
   const auto member = std::ranges::find(view->members, sender, &MemberInfo::name);
   hosts::Reset message;
-  if (member == view->members.end() || !message.ParseFromString(body) ||
-      message.boot() != member->incarnation.boot_number()) {
+  if (!message.ParseFromString(body)) return {};
+  // A short-lived process can stop before this node has listed it.
+  if (member == view->members.end() || member->claims->addresses.empty() ||
+      message.boot() > member->incarnation.boot_number()) {
+    roster_.NoteEarlyReset(sender, message.boot(), env_.Now());
+  }
+  if (member == view->members.end() || message.boot() != member->incarnation.boot_number()) {
     return {};
   }
   roster_.NoteReset(*member);

@@ -22,6 +22,8 @@ namespace {
 constexpr int64_t kAbsenceStepMs = 600'000;
 constexpr size_t kTombstonesMax = 1'024;
 constexpr size_t kNewcomersMax = 1'024;
+constexpr size_t kEarlyResetsMax = 1'024;
+constexpr Duration kEarlyResetLifetime = Duration::Minutes(1);
 constexpr size_t kCaFingerprintBytesMax = 64;
 constexpr ptrdiff_t kUnverifiedMax = 256;
 constexpr size_t kLeftAddressesMax = 2;  // enough for a dual-stack host
@@ -212,6 +214,7 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     const bool is_dropped = !is_shown && (IsRevokedLocked(name) || HasExpired(host));
     entry = is_dropped ? hosts_.erase(entry) : std::next(entry);
   }
+  MatchEarlyResets(view);
   ApplyResets(view, admitted);
   std::erase_if(newcomers_, [this](const auto& entry) { return !IsStillNew(entry.second); });
   for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
@@ -222,6 +225,26 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
 void Roster::NoteReset(const MemberInfo& member) {
   const std::lock_guard lock(mutex_);
   resetting_[member.name] = {member.incarnation.boot_number(), member.claims->boot_id};
+}
+
+void Roster::NoteEarlyReset(const std::string& name, uint32_t boot, Instant now) {
+  const std::lock_guard lock(mutex_);
+  if (early_resets_.size() < kEarlyResetsMax)
+    early_resets_[name] = {boot, now + kEarlyResetLifetime};
+}
+
+void Roster::MatchEarlyResets(const NodeView& view) {
+  for (const auto& [name, notice] : std::exchange(early_resets_, {})) {
+    const auto [boot, expiry] = notice;
+    if (view.now > expiry) continue;
+    const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
+    if (member != view.members.end() && member->name == name &&
+        member->incarnation.boot_number() == boot && !member->claims->addresses.empty()) {
+      resetting_[name] = {boot, member->claims->boot_id};
+    } else {
+      early_resets_[name] = notice;
+    }
+  }
 }
 
 void Roster::ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted) {

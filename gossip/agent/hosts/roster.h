@@ -111,6 +111,8 @@ class Roster {
   bool Forget(const std::string& name);
   // The member is being reset. Update forgets it when this process of it has left or died.
   void NoteReset(const MemberInfo& member);
+  // The same for a process that the member table does not show yet, if it does so within a minute.
+  void NoteEarlyReset(const std::string& name, uint32_t boot, Instant now);
   // The hosts that were forgotten in that way since the last call.
   std::set<std::string> TakeResetHosts();
   // Judges the latest host with this name that the node has seen.
@@ -206,6 +208,7 @@ class Roster {
                     int64_t forgotten_unix_ms);
   std::optional<HostStatus> StatusOfHost(const std::string& name, const Host& host) const;
   void See(const MemberInfo& member, Host& host);
+  void MatchEarlyResets(const NodeView& view);
   void ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted);
   bool IsGone(const std::string& name, const Host& host) const;
   HostFate FateLocked(const std::string& name) const;
@@ -226,7 +229,8 @@ class Roster {
   std::map<std::string, Newcomer> newcomers_;
   std::map<std::string, bool> rows_;  // of the last NoteRows, for hosts that are met after it
   std::set<std::string> gone_;
-  std::map<std::string, std::pair<uint32_t, BootId>> resetting_;  // with the boot number and id
+  std::map<std::string, std::pair<uint32_t, BootId>> resetting_;      // with the boot number and id
+  std::map<std::string, std::pair<uint32_t, Instant>> early_resets_;  // boot number and expiry
   std::set<std::string> reset_hosts_;
   bool has_met_member_ = false;
   bool is_self_ephemeral_ = false;

@@ -207,6 +207,36 @@ TEST(DepartedReplicas, AreNotMissedByOneThatStoppedRightAfterTheyJoined) {
   });
 }
 
+// A member holds a stranger's statements until it has the certificate, and then gets all at once.
+TEST(DepartedReplicas, AreForgottenByOneThatGetsTheStopNoticeBeforeTheJoin) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host&) {
+    RestartAsReplicas(world);
+    Wait(world, 25);
+    a.side = 1;
+    const TlsMaterial tls = b.node->Tls();
+    Host& job =
+        AddHost(world, b.node->ring().sealing(), IssuedPair("job"), tls.ca_pem, tls.evicted);
+    job.seeds = {b.address()};
+    StartHost(world, job);
+    ASSERT_TRUE(RunStream(*job.node, *b.node, false));
+    world.RunUntil(world.now_ms + 250);
+    const QueryParams notice = AgentQuery(KnownHosts::kResetTopic, AgentOf(job).hosts->ResetBody());
+    const CertificateRef certificate = job.node->certificate();
+    StopCleanly(job);
+    a.side = 0;
+    ASSERT_FALSE(a.node->members().contains(job.index));
+    a.node->OnQuery(job, 0, notice.name, notice.payload);
+    world.RunUntil(world.now_ms + 1);
+    a.node->SetMember(job.index, {MemberState::kLeft, job.boots, world.now_ms, world.now_ms,
+                                  certificate, job.claims});
+    Remove(world, job);
+    Wait(world, 2);
+    EXPECT_THAT(ListedAsDown(a), IsEmpty());
+    EXPECT_THAT(OverviewOn(a).would_lock_out, Optional(IsEmpty()));
+    FinishRotateNow(world, a);
+  });
+}
+
 TEST(DepartedReplicas, AreForgottenEvenIfTheyCannotReachTheDatabase) {
   Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
     RestartAsReplicas(world);
