@@ -118,7 +118,13 @@ void AddInbound(const AgentStatus& s, Notes& notes) {
   if (standing.inbound == Inbound::kNothing) {
     notes.push_back(findings::kNoInboundTraffic.Note(address));
   } else if (standing.inbound == Inbound::kStreamsOnly) {
-    notes.push_back(findings::kNoInboundUdp.Note(address));
+    const auto is_bound = [&](const Endpoint& one) {
+      return std::ranges::contains(s.view->bound, one);
+    };
+    const auto translated = std::ranges::find_if_not(s.view->advertised, is_bound);
+    notes.push_back(translated == s.view->advertised.end()
+                        ? findings::kNoInboundUdp.Note(address)
+                        : findings::kNoInboundUdpBehindNat.Note(address, translated->port));
   } else if (!standing.doubted_by.empty()) {
     notes.push_back(
         findings::kInboundUnreliable.Note(absl::StrJoin(standing.doubted_by, ", "), address));

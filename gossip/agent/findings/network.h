@@ -117,6 +117,12 @@ inline constexpr auto kNoInboundUdp =
     Case<1>(kAdvertiseUnreachedKind,
             "no UDP packets from other members arrive at this node's advertised address $0, "
             "although TCP connections do. Allow inbound UDP on that port");
+inline constexpr auto kNoInboundUdpBehindNat =
+    Case<2>(kAdvertiseUnreachedKind,
+            "no UDP packets from other members arrive at this node's advertised address $0, "
+            "although TCP connections do. Allow inbound UDP on that port. If NAT forwards it to "
+            "an inner address that has changed, delete the stale conntrack entries on the NAT's "
+            "host with `conntrack -D -p udp --dport $1`");
 inline constexpr auto kInboundUnreliable =
     Case<2>(kAdvertiseUnreachedKind,
             "$0 often cannot reach this node at its advertised address $1, over UDP or TCP. "

@@ -281,6 +281,18 @@ TEST_P(Health, OneCauseGivesItsNoteAndLevel) {
   EXPECT_EQ(OverallHealth(notes), GetParam().health);
 }
 
+TEST(InboundHealth, NamesConntrackOnlyBehindNat) {
+  for (const bool is_behind_nat : {false, true}) {
+    DaemonSnapshot s = MakeSnapshot();
+    s = WithView(s, [&](NodeView& v) {
+      v.standing.inbound = Inbound::kStreamsOnly;
+      v.bound = v.advertised;
+      if (is_behind_nat) ++v.bound.at(0).port;
+    });
+    EXPECT_EQ(FindHealthNotes(s).at(0).text.contains("conntrack"), is_behind_nat);
+  }
+}
+
 // Of a life of 800 days.
 void CertificateEndsIn(DaemonSnapshot& s, int64_t seconds) {
   s.certificates[0].not_after_unix_s = s.unix_ms / 1000 + seconds;
