@@ -508,7 +508,8 @@ absl::Status AgentParts::Start(const AgentHost& host,
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
   // A minority that lasts from the previous process is no news, so it starts no handler.
   hosts->WatchMinority(config.gossip.protocol.show_dead,
-                       std::bind_front(&NodeInternals::SetRosterMinority, NodeInternals(*node)));
+                       std::bind_front(&NodeInternals::SetRosterMinority, NodeInternals(*node)),
+                       discovery ? discovery->lost_replicas() : nullptr);
   events->Subscribe();
   queries->Register(CaRotator::kViewTopic,
                     [this](const std::string&, const std::string&) { return ViewDigest(*node); });

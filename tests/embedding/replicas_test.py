@@ -6,6 +6,7 @@ Some tests run the README's daemon instead.
 
 import base64
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -412,6 +413,27 @@ class ReplicasTest(unittest.TestCase):
         self.network.heal()
         self.meet(0, 1)
         self.sotto(0, "wait", "--healthy")
+
+    def test_a_minority_lasts_while_the_lost_replicas_refresh_their_rows(self):
+        def is_minority():
+            status = json.loads(self.attempt(0, "./sotto", "-o", "json", "status").stdout)
+            return status["data"]["standing"]["minority"]
+
+        self.timers = {**SHORT_TIMERS, "SOTTO_GOSSIP__KEEP_DEAD": "6s",
+                       "SOTTO_GOSSIP__PROFILE": "local"}
+        self.launch(*range(5))
+        self.meet(*range(5))
+        for near, far in itertools.product((0, 1), (2, 3, 4)):
+            self.network.cut_one_way(near, far)
+            self.network.cut_one_way(far, near)
+        self.network.apply()
+        wait_for("the minority", is_minority)
+        wait_for("the member table drops the others", lambda: len(json.loads(
+            self.attempt(0, "./sotto", "-o", "json", "members", "--all").stdout)["data"]) == 2)
+        self.assertIn("MINORITY", self.codes(0))
+        self.assertNotIn("node_reconnected", self.pods.log("p0").split("node_minority")[1])
+        self.pods.kill("p4")
+        wait_for("two of four are no minority", lambda: not is_minority())
 
     def test_replicas_with_one_address_name_the_setting(self):
         self.variables = {"SOTTO_GOSSIP__ADVERTISE": f"{self.network.ip(0)}:7950"}

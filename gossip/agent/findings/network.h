@@ -163,6 +163,10 @@ inline constexpr auto kMinorityAfterRestart =
     Case<2>(kMinorityKind,
             "this node sees $0 of the $1 known members as dead. It may be on the smaller side of a "
             "network partition");
+inline constexpr auto kMinorityByRows =
+    Case<2>(kMinorityKind,
+            "this node cannot reach $0 of the $1 running members, which still refresh their "
+            "discovery rows. It is on the smaller side of a network partition");
 
 inline constexpr FindingKind kContactsUnreachedKind = {
     .code = codes::kContactsUnreached, .layer = "network", .scope = kPrivate, .follows = kCutOff};

@@ -211,7 +211,7 @@ milliseconds DiscoveryKeeper::Turn() {
     const auto age = std::chrono::ceil<milliseconds>(Clock::now() - **since);
     return jittered(std::min(std::max(age / 4, kOutagePause), options_.interval));
   };
-  const bool urgent = IsUrgent(*view);
+  const bool urgent = IsUrgent(*view) || lost_.IsFollowing();
   if (!urgent) {
     pause_ = kUrgentPauseMin;
     urgent_rows_.reset();
@@ -308,6 +308,9 @@ absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadReplicaRows(const
     SOTTO_ASSIGN_OR_RETURN(DiscoveryRows rows, table_.Read(In(kCallDeadline), /*any_age=*/true));
     const bool is_large = rows.others.size() + rows.malformed >= kDiscoveryPageRows;
     read_all_at_ = Clock::now() + (is_large ? kReadAllInterval : milliseconds(0));
+    // A database that refuses this node's writes may refuse the others' too.
+    const bool is_unwritable = written_ && write_failed_at_.has_value();
+    lost_.NoteRows(rows.others, is_unwritable ? 0 : (Clock::now() - looked_at_) / milliseconds(1));
     unmet_rows_ = std::move(rows.others);
   } else {
     SOTTO_RETURN_IF_ERROR(RefreshUnmetRows(view));

@@ -29,6 +29,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/agent/hosts/lost_replicas.h"
 #include "gossip/agent/hosts/unmet_replicas.h"
 #include "sotto/log.h"
 #include "sotto/member.h"
@@ -57,6 +58,8 @@ class DiscoveryKeeper {
   absl::Status Report() const;
   // The addresses of running nodes that this replica cannot connect to.
   std::vector<std::string> UnreachableReplicas() const;
+  // It gets the rows that a replica reads. Null for other nodes.
+  LostReplicas* lost_replicas() { return options_.is_replica ? &lost_ : nullptr; }
   // Ends the thread; with `remove`, this node's row goes. Blocks for some seconds at most.
   void Stop(bool remove);
 
@@ -82,6 +85,7 @@ class DiscoveryKeeper {
   const std::shared_ptr<Database> database_;
   DiscoveryTable table_;
   Node* const node_;
+  LostReplicas lost_{options_.cluster, options_.interval.count()};
 
   mutable std::mutex mutex_;  // guards the next five
   std::condition_variable changed_;

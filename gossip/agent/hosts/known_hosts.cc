@@ -440,14 +440,19 @@ void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) co
   if (view->standing.isolated || IsProtocolMinority(*view)) return;
   if (const std::optional<Minority> minority = FindMinority(*view, show_dead)) {
     notes->push_back(findings::kMinorityAfterRestart.Note(minority->dead, minority->known));
+  } else if (const MutexLock lock(mutex_); confirmed_by_rows_) {
+    const auto [running, live] = *confirmed_by_rows_;
+    notes->push_back(findings::kMinorityByRows.Note(running, running + live));
   }
 }
 
-void KnownHosts::WatchMinority(Duration show_dead, std::function<void(bool)> on_change) {
+void KnownHosts::WatchMinority(Duration show_dead, std::function<void(bool)> on_change,
+                               LostReplicas* lost) {
   {
     const MutexLock lock(minority_mutex_);
     show_dead_ = show_dead;
     on_minority_ = std::move(on_change);
+    lost_ = lost;
   }
   UpdateMinority();
 }
@@ -455,7 +460,15 @@ void KnownHosts::WatchMinority(Duration show_dead, std::function<void(bool)> on_
 void KnownHosts::UpdateMinority() {
   const MutexLock lock(minority_mutex_);
   if (!on_minority_) return;
-  const bool is_minority = FindMinority(*env_.View(), show_dead_).has_value();
+  const std::shared_ptr<const NodeView> view = env_.View();
+  bool is_minority = FindMinority(*view, show_dead_).has_value();
+  if (lost_ != nullptr) {
+    const auto confirmed = lost_->Judge(*view, Dead(), is_minority || IsProtocolMinority(*view));
+    is_minority |= confirmed.has_value();
+    follows_rows_ = lost_->IsFollowing();
+    const MutexLock noting(mutex_);
+    confirmed_by_rows_ = confirmed;
+  }
   if (is_minority_.exchange(is_minority) != is_minority) on_minority_(is_minority);
 }
 

@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "gossip/agent/agent_env.h"
+#include "gossip/agent/hosts/lost_replicas.h"
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/reconciler.h"
 #include "gossip/base/mutex.h"
@@ -51,7 +52,7 @@ class KnownHosts final : public Reconciler {
   // Wake it after each change of the member table, and after Answer.
   // A minority also ends without a change, when its dead hosts no longer count.
   bool IsDue() override {
-    return is_unfinished_ || is_minority_ || env_.Now() >= next_revocation_check_;
+    return is_unfinished_ || is_minority_ || follows_rows_ || env_.Now() >= next_revocation_check_;
   }
   bool Step() override;
   // Stores the node's first peer without waiting for kPause. A node that restarts without a peer
@@ -68,7 +69,9 @@ class KnownHosts final : public Reconciler {
   // dead host counts for `show_dead`. It does not block.
   void AddNotes(Duration show_dead, std::vector<HealthNote>* notes) const;
   // Calls `on_change` when such a minority begins or ends: now, and from later steps.
-  void WatchMinority(Duration show_dead, std::function<void(bool)> on_change);
+  // `lost` can prolong any minority. It is borrowed.
+  void WatchMinority(Duration show_dead, std::function<void(bool)> on_change,
+                     LostReplicas* lost = nullptr);
   // kDead or kLeft for a permanent host that the roster counts as down.
   std::optional<MemberState> DownState(const std::string& name) const;
   // The event to report; none if it only repeats a death from before the start. One call at a time.
@@ -158,7 +161,9 @@ class KnownHosts final : public Reconciler {
   Mutex minority_mutex_;  // held while on_minority_ runs; before mutex_
   Duration show_dead_ ABSL_GUARDED_BY(minority_mutex_);
   std::function<void(bool)> on_minority_ ABSL_GUARDED_BY(minority_mutex_);
+  LostReplicas* lost_ ABSL_GUARDED_BY(minority_mutex_) = nullptr;
   std::atomic<bool> is_minority_{false};  // as last reported
+  std::atomic<bool> follows_rows_{false};
 
   Mutex store_mutex_;  // held while the disk writes; before mutex_
   const std::unique_ptr<PeerBook> peers_ ABSL_PT_GUARDED_BY(store_mutex_);
@@ -167,6 +172,7 @@ class KnownHosts final : public Reconciler {
 
   mutable Mutex mutex_;
   std::map<std::string, MemberInfo> dead_ ABSL_GUARDED_BY(mutex_);
+  std::optional<LostReplicas::Count> confirmed_by_rows_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> newly_forgotten_ ABSL_GUARDED_BY(mutex_);
   std::shared_ptr<const NodeView> view_at_leave_ ABSL_GUARDED_BY(mutex_);  // not stored yet
   // Only a new node adds hosts that it never met, so that an outdated roster cannot spread.
