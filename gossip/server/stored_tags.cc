@@ -76,7 +76,7 @@ absl::Status StoredTags::Change(const std::vector<Tag>& set,
           ? Save()
           : CodedError(absl::StatusCode::kInvalidArgument, codes::kTagsInvalid,
                        "the configured and the stored tags would exceed 512 bytes after a restart; "
-                       "remove some with `sotto tags unset --persist`");
+                       "remove some with `sotto tags unset`");
   if (status.ok()) {
     is_too_large_ = false;
   } else {

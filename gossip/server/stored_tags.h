@@ -1,4 +1,4 @@
-// The tag changes that were made with `--persist`. Each overrides node.tags until the operator
+// The tag changes that were made with `persist`. Each overrides node.tags until the operator
 // changes the same key there, so the later decision wins.
 //
 // Threads: AddNotes from any thread, and the other methods one at a time.

@@ -89,7 +89,7 @@ constexpr StateFileInfo kRows[] = {
      Kind::kData, Rejoin::kKeep, "Drain flags, and services from the API",
      "The node starts without its drain flags and added services. Set them again"},
     {StateFile::kTags, "tags", "sotto-tags 1", Access::kPrivate, Loss::kStartEmpty, Kind::kData,
-     Rejoin::kKeep, "The tag changes that were made with `--persist`",
+     Rejoin::kKeep, "The tag changes that outlast a restart",
      "The node starts with only its configured tags. Set the others again"},
     {StateFile::kLastServed, "last-served", nullptr, Access::kPrivate, Loss::kHarmless,
      Kind::kTransient, Rejoin::kKeep, "A cache of other members' service instances",

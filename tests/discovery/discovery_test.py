@@ -585,8 +585,8 @@ class OneHost(DiscoveryCase):
         cluster = self.cluster
         self.configure_tags('role = "db", zone = "a"')
         cluster.run(0, "reload")
-        self.assertIn("temporary", cluster.attempt(0, "tags", "set", "load=high").stderr)
-        self.assertEqual(cluster.attempt(0, "tags", "set", "--persist", "role=web").stderr, "")
+        cluster.run(0, "tags", "set", "--temporary", "load=high")
+        self.assertEqual(cluster.attempt(0, "tags", "set", "role=web").stderr, "")
         cluster.run(0, "tags", "unset", "--persist", "zone")
         self.assertIn("TAGS_INVALID", cluster.attempt(0, "tags", "set", "--persist", "?=1").stderr)
         self.restart()
@@ -595,6 +595,13 @@ class OneHost(DiscoveryCase):
             self.configure_tags(f'role = "db", zone = "{zone}"')
             apply()
             self.assertEqual(cluster.data(0, "tags"), {"role": "web", "zone": zone})
+
+    def test_a_tag_that_cannot_be_stored_applies_unless_it_must_persist(self):
+        cluster = self.cluster
+        (cluster.home(0) / "state/tags").mkdir()  # nothing can replace it
+        self.assertNotEqual(cluster.attempt(0, "tags", "set", "--persist", "a=1").returncode, 0)
+        self.assertEqual(cluster.attempt(0, "tags", "set", "b=2").returncode, 75)
+        self.assertEqual(cluster.data(0, "tags"), {"b": "2"})
 
     def test_stored_tags_that_no_longer_fit_do_not_prevent_a_start(self):
         cluster, value = self.cluster, "x" * 200

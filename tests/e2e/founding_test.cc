@@ -210,7 +210,7 @@ TEST_F(Founding, ARunningNodeFollowsItsAddressAndKeepsItsTagsAndSecrets) {
       Shell(0,
             "export KEK=$(head -c 32 /dev/urandom | base64) SOTTO_ENCRYPTION__KEK=env:KEK;"
             "$SOTTO init edge --dir 0 --name gw-1 --tag role=edge;"
-            "$SOTTO --config 0/sottod.toml tags set load=high");
+            "$SOTTO --config 0/sottod.toml tags set --temporary load=high");
   ASSERT_EQ(founded.exit, 0) << founded.said;
   ASSERT_EQ(Join(1, Invite()).exit, 0);
   for (const int host : {0, 1}) {

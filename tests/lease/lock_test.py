@@ -590,8 +590,8 @@ class VoterRemovalTest(WaitingTest):
             self.assertRegex(output, "warning: .*--rejoin")
         self.assertFalse(self.cluster.data("a", "lock", "voters", "set", *NAMES)["changed"])
         for command in ("issuer add b", "services add web 80", "services add web 81",
-                        "state set k v", "tags set k=v", "tags set --persist k=v",
-                        "lock voters set a"):
+                        "state set k v", "tags set --temporary k=v", "tags set k=v",
+                        "tags set k=w", "lock voters set a"):
             for changed in (True, False):
                 output = json.loads(self.cluster.run("a", "-o", "json", *command.split()))
                 self.assertIs((output | output["data"])["changed"], changed, command)

@@ -12,6 +12,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "sotto/error_codes.h"
+#include "cmd/sotto/complaint.h"
 
 namespace sotto::cli {
 namespace {
@@ -32,22 +33,38 @@ absl::StatusOr<int> ListTags(Context& context) {
   return PrintTags(context, envelope);
 }
 
-absl::StatusOr<int> ChangeTags(Context& context, const api::TagsRequest& body) {
-  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
-  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostTags, body));
-  const int exit = PrintTags(context, envelope);
-  if (!body.persist) {
-    context.Note(
-        "This change is temporary: it ends when the node restarts. Add --persist to keep it.");
+struct TagFlags {
+  std::vector<std::string> words;
+  bool persist = false;
+  bool temporary = false;
+};
+
+// By default the change applies before it is stored, so that a full or hung disk cannot block it.
+absl::StatusOr<int> ChangeTags(Context& context, api::TagsRequest body, const TagFlags& flags) {
+  if (flags.persist && flags.temporary) {
+    return context.FailUsage("give either --persist or --temporary", "sotto tags --help");
   }
-  return exit;
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  body.persist = flags.persist;
+  SOTTO_ASSIGN_OR_RETURN(const auto applied, client.Call(api::kPostTags, body));
+  if (flags.persist || flags.temporary) return PrintTags(context, applied);
+  body.persist = true;
+  const auto stored = client.Call(api::kPostTags, body);
+  if (!stored.ok()) {
+    Complaint complaint = ComplaintOf(WithContext(
+        stored.status(), "the tags are changed, but a restart would undo that until it is stored"));
+    complaint.exit = kExitTryAgain;
+    return context.Fail(complaint.Add("do", "Fix the cause, then run the same command again."));
+  }
+  const boost::json::value* changed = applied.json.as_object().if_contains("changed");
+  return PrintTags(context, changed != nullptr && *changed == true ? applied : *stored);
 }
 
-absl::StatusOr<int> SetTags(Context& context, const std::vector<std::string>& words, bool persist) {
+absl::StatusOr<int> SetTags(Context& context, const TagFlags& flags) {
   constexpr char kExample[] = "sotto tags set role=gateway";
-  api::TagsRequest request{.persist = persist};
+  api::TagsRequest request;
   std::set<std::string> keys;
-  for (const std::string& word : words) {
+  for (const std::string& word : flags.words) {
     const size_t equals = word.find('=');
     if (equals == std::string::npos || equals == 0) {
       return context.FailUsage("expected a tag as KEY=VALUE, got \"" + word + "\"", kExample);
@@ -57,41 +74,42 @@ absl::StatusOr<int> SetTags(Context& context, const std::vector<std::string>& wo
       return context.FailUsage("\"" + key + "\" is given twice", kExample);
     request.set.emplace_back(key, word.substr(equals + 1));
   }
-  return ChangeTags(context, request);
+  return ChangeTags(context, request, flags);
 }
 
-absl::StatusOr<int> UnsetTags(Context& context, const std::vector<std::string>& keys,
-                              bool persist) {
-  return ChangeTags(context, {.unset = keys, .persist = persist});
+absl::StatusOr<int> UnsetTags(Context& context, const TagFlags& flags) {
+  return ChangeTags(context, {.unset = flags.words}, flags);
 }
 
 }  // namespace
 
 void AddTags(Verb& root) {
-  const auto words = std::make_shared<std::vector<std::string>>();
-  const auto persist = std::make_shared<bool>(false);
-  const std::string persist_help = "Keep the change when the node restarts";
+  const auto flags = std::make_shared<TagFlags>();
+  const std::string persist_help = "Change nothing unless the change can be stored";
+  const std::string temporary_help = "Keep the change only until the node restarts";
   Verb verb = root.Sub("tags", "Show or change this node's tags")
                   .Details(
-                      "Tags are KEY=VALUE labels that all members can see. A change is temporary "
-                      "unless it has --persist. It then survives restarts, and overrides node.tags "
-                      "until you change the same key there.");
-  verb.Example("sotto tags set --persist role=gateway zone=fra1-a", "Set two tags on this node")
-      .Example("sotto tags unset --persist zone", "Remove the tag zone")
+                      "Tags are KEY=VALUE labels that all members can see. A change survives "
+                      "restarts unless it has --temporary. It overrides node.tags until you change "
+                      "the same key there.");
+  verb.Example("sotto tags set role=gateway zone=fra1-a", "Set two tags on this node")
+      .Example("sotto tags unset zone", "Remove the tag zone")
       .RunWith(ListTags);
   verb.Sub("ls", "List this node's tags (same as `sotto tags`)")
       .Example("sotto tags ls", "Print one KEY=VALUE per line")
       .RunWith(ListTags);
   verb.Sub("set", "Add or change tags")
-      .Example("sotto tags set --persist role=gateway zone=fra1-a", "Set two tags on this node")
-      .Words("TAG", words.get(), 1, 64, "Tag to add or change, as KEY=VALUE")
-      .Switch("--persist", persist.get(), persist_help)
-      .RunWith(SetTags, words, persist);
+      .Example("sotto tags set role=gateway zone=fra1-a", "Set two tags on this node")
+      .Words("TAG", &flags->words, 1, 64, "Tag to add or change, as KEY=VALUE")
+      .Switch("--persist", &flags->persist, persist_help)
+      .Switch("--temporary", &flags->temporary, temporary_help)
+      .RunWith(SetTags, flags);
   verb.Sub("unset", "Remove tags")
-      .Example("sotto tags unset --persist zone", "Remove the tag zone")
-      .Words("KEY", words.get(), 1, 64, "Key of the tag to remove")
-      .Switch("--persist", persist.get(), persist_help)
-      .RunWith(UnsetTags, words, persist);
+      .Example("sotto tags unset zone", "Remove the tag zone")
+      .Words("KEY", &flags->words, 1, 64, "Key of the tag to remove")
+      .Switch("--persist", &flags->persist, persist_help)
+      .Switch("--temporary", &flags->temporary, temporary_help)
+      .RunWith(UnsetTags, flags);
 }
 
 }  // namespace sotto::cli
