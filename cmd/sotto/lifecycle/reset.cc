@@ -8,7 +8,6 @@
 #include <cstdio>
 #include <filesystem>
 #include <memory>
-#include <optional>
 #include <ostream>
 #include <string>
 
@@ -22,6 +21,7 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
+#include "cmd/sotto/run_lock_file.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/lease/lease_service.h"
@@ -75,29 +75,53 @@ absl::StatusOr<Host> FindHost(const Context& context, const std::string& dir) {
   return host;
 }
 
-// Whether this host has the only usable CA key. Empty if sottod does not answer.
-std::optional<bool> IsLastIssuer(const Host& host) {
-  if (host.daemon.pid == 0) return std::nullopt;
+struct ResetFlags {
+  std::string dir;
+  bool may_stop_locks = false;
+  bool may_lose_ca = false;
+};
+
+// Whether the reset deletes the only usable CA key.
+enum class CaLoss { kNone, kPossible, kOnlyMember, kForOthers };
+
+CaLoss FindCaLoss(const Host& host) {
+  if (!FileExists(CaKeyPathIn(host.config.node.state_dir))) return CaLoss::kNone;
+  if (host.daemon.pid == 0) return CaLoss::kPossible;
   ApiClient client(host.config.admin.socket, 5);
   auto others = client.Call(api::kGetMemberCerts);
-  if (!others.ok()) return std::nullopt;
+  if (!others.ok()) return CaLoss::kPossible;
   std::erase_if(others->data, [&](const api::MemberCertificate& row) {
     return row.member == host.config.node.name || (row.state != "alive" && row.state != "suspect");
   });
   // The agent does not warn when the only member leaves.
-  if (others->data.empty()) return true;
+  if (others->data.empty()) return CaLoss::kOnlyMember;
   const auto cost =
       client.Call(api::kGetCost, api::CostRequest{.leave = true, .skip_voters = true});
-  if (!cost.ok()) return std::nullopt;
-  return std::ranges::count(cost->data, std::string(codes::kNoIssuer), &api::Warning::code) > 0;
+  if (!cost.ok()) return CaLoss::kPossible;
+  const bool is_last =
+      std::ranges::contains(cost->data, std::string(codes::kNoIssuer), &api::Warning::code);
+  return is_last ? CaLoss::kForOthers : CaLoss::kNone;
 }
 
-// Empty unless this host has the CA key and no other live member is known to have it.
-std::string IssuerWarning(const Host& host) {
-  if (!FileExists(CaKeyPathIn(host.config.node.state_dir))) return "";
-  const std::optional<bool> is_last = IsLastIssuer(host);
-  if (!is_last.value_or(true)) return "";
-  return std::string(is_last.has_value() ? "This host is" : "This host may be") +
+// `sotto run` writes no recovery file, but it can also run a node from `sotto init`.
+bool LacksRecoveryFile(const Host& host) {
+  return FileExists(host.place.folder + "/" + kRunLockFile) &&
+         RecoveryFilesOf(host.place, host.config).empty();
+}
+
+absl::Status LastIssuerNeedsConsent() {
+  absl::Status status =
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kConfirmationNeeded,
+                 "this node has the last CA key, and other members are alive; nothing was changed");
+  status = WithLine(status, "why",
+                    "`sotto run` writes no recovery file. Without the CA key, no host can join or "
+                    "be evicted, and no certificate is renewed.");
+  status = WithLine(status, "do", "First make another member an issuer with `sotto issuer add`.");
+  return WithLine(status, "do", "To continue anyway, add --yes-last-issuer.");
+}
+
+std::string IssuerWarning(CaLoss loss) {
+  return std::string(loss == CaLoss::kPossible ? "This host may be" : "This host is") +
          " the last issuer, and the reset deletes its CA key. Without an issuer, no host can join "
          "and no certificate is renewed. To keep the cluster, first make another member an issuer "
          "with `sotto issuer add`, "
@@ -213,21 +237,26 @@ int Print(Context& context, const Host& host, const ResetPlan& plan) {
   });
 }
 
-absl::StatusOr<int> RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
-  SOTTO_ASSIGN_OR_RETURN(const Host host, FindHost(context, dir));
+absl::StatusOr<int> RunReset(Context& context, const ResetFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const Host host, FindHost(context, flags.dir));
   if (!host.has_node) return Print(context, host, {});
   const Config::Node& node = host.config.node;
-  const std::string warning = IssuerWarning(host);
-  if (!warning.empty()) context.err() << "warning: " << warning << '\n';
+  const CaLoss loss = FindCaLoss(host);
+  // Scripts pass --yes for every host, so it does not count as consent.
+  if (loss == CaLoss::kForOthers && context.flags().yes && !flags.may_lose_ca &&
+      LacksRecoveryFile(host)) {
+    return context.Fail(LastIssuerNeedsConsent());
+  }
+  if (loss != CaLoss::kNone) context.err() << "warning: " << IssuerWarning(loss) << '\n';
   if (EndsWithDaemon(host)) {
     context.err() << "warning: sottod is PID 1, so the container will end before any file is "
                      "deleted. To finish the reset, run this command again in a one-off container "
                      "with the same volume. Then run `sotto forget NAME` on a member.\n";
   }
   if (IsStoredLockVoter(node.state_dir, node.name)) {
-    const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kReset, may_stop_locks, [&] {
-      return SurveyVoters(context, ApiClient(host.config.admin.socket, 2), node.name);
-    });
+    const absl::Status allowed = CheckVoterLoss(
+        context, VoterLoss::kReset, flags.may_stop_locks,
+        [&] { return SurveyVoters(context, ApiClient(host.config.admin.socket, 2), node.name); });
     if (!allowed.ok()) return context.Fail(allowed);
   }
   const std::string who =
@@ -258,19 +287,20 @@ absl::StatusOr<int> RunReset(Context& context, const std::string& dir, bool may_
 }  // namespace
 
 void AddReset(Verb& root) {
-  const auto dir = std::make_shared<std::string>();
-  const auto may_stop_locks = std::make_shared<bool>();
+  const auto flags = std::make_shared<ResetFlags>();
   Verb verb =
       root.Sub("reset", "Leave the cluster and delete this node's keys, state and configuration");
   verb.Details(
           "The host returns to its state before `sotto init` or `sotto join`, and the service is "
           "disabled. Your handlers and settings, the recovery file, a key-encryption key and a "
           "shared database are kept. The command warns if this host is the last issuer.")
-      .Text("--dir", dir.get(), "DIR", "Reset the node that was set up with --dir DIR")
+      .Text("--dir", &flags->dir, "DIR", "Reset the node that was set up with --dir DIR")
+      .Switch("--yes-last-issuer", &flags->may_lose_ca,
+              "With --yes, delete the last CA key of a running cluster from `sotto run`")
       .Example("sotto reset", "Decommission this host, as root")
       .Example("sotto reset --dir a --yes", "Remove a test node without a confirmation prompt")
-      .RunWith(RunReset, dir, may_stop_locks);
-  AddStopLocksFlag(verb, may_stop_locks.get());
+      .RunWith(RunReset, flags);
+  AddStopLocksFlag(verb, &flags->may_stop_locks);
 }
 
 }  // namespace sotto::cli

@@ -47,18 +47,8 @@ void Rename(const std::string& path, const std::string& reason, ResetPlan* plan)
 
 // The recovery file may be the last copy of the CA key, but `sotto init` needs its name.
 void PlanRecoveryFile(const HostPlace& place, const Config& config, ResetPlan* plan) {
-  const std::string directory = RecoveryDirectory(place);
-  const std::string own_cas = ReadPemSource(config.tls.ca).value_or("") +
-                              ReadCaCertificate(config.node.state_dir).value_or("");
-  for (const std::string& name : ListDirectory(directory).value_or(std::vector<std::string>())) {
-    if (!name.ends_with(".recovery")) continue;
-    const std::string path = absl::StrCat(directory, "/", name);
-    std::string text = ReadPlainFile(path).value_or("");
-    const std::string certificate = text.substr(0, text.find("-----END CERTIFICATE"));
-    if (!certificate.empty() && own_cas.find(certificate) != std::string::npos) {
-      Rename(path, "the recovery file, with the CA private key", plan);
-    }
-    WipeText(&text);
+  for (const std::string& path : RecoveryFilesOf(place, config)) {
+    Rename(path, "the recovery file, with the CA private key", plan);
   }
 }
 
@@ -180,6 +170,22 @@ bool HasLeftovers(const HostPlace& place) {
   return has_only_lock || std::any_of(paths.begin(), paths.end(), FileExists) ||
          !AssumedConfig(place).node.name.empty() || !UnfinishedSetupWrites(place).empty() ||
          (place.is_service && FileExists(AuthorityFolderIn(place.state_dir)));
+}
+
+std::vector<std::string> RecoveryFilesOf(const HostPlace& place, const Config& config) {
+  const std::string directory = RecoveryDirectory(place);
+  const std::string own_cas = ReadPemSource(config.tls.ca).value_or("") +
+                              ReadCaCertificate(config.node.state_dir).value_or("");
+  std::vector<std::string> paths;
+  for (const std::string& name : ListDirectory(directory).value_or(std::vector<std::string>())) {
+    if (!name.ends_with(".recovery")) continue;
+    const std::string path = absl::StrCat(directory, "/", name);
+    std::string text = ReadPlainFile(path).value_or("");
+    const std::string certificate = text.substr(0, text.find("-----END CERTIFICATE"));
+    if (!certificate.empty() && own_cas.contains(certificate)) paths.push_back(path);
+    WipeText(&text);
+  }
+  return paths;
 }
 
 absl::StatusOr<ResetPlan> PlanReset(const HostPlace& place, const Config& config) {

@@ -29,6 +29,9 @@ Config AssumedConfig(const HostPlace& place);
 // Whether such a place holds files that sotto has certainly created.
 bool HasLeftovers(const HostPlace& place);
 
+// The files with this node's CA, in the directory to which `sotto init` writes one.
+std::vector<std::string> RecoveryFilesOf(const HostPlace& place, const Config& config);
+
 // FILE_UNREADABLE.
 absl::StatusOr<ResetPlan> PlanReset(const HostPlace& place, const Config& config);
 
