@@ -52,6 +52,8 @@ constexpr std::chrono::seconds kEndLimit{5};
 // The sum stays below the 20 s that `sotto` waits for a stop.
 constexpr int kEndDatabaseTrips = 20;
 constexpr std::chrono::milliseconds kEndDatabaseTimeMax{12'000};
+// A handler for SIGCHLD would interrupt the system calls of other threads, so PID 1 polls.
+constexpr std::chrono::milliseconds kReapInterval{500};
 // Ends the process in order and without a goodbye: the others see a restart, not one who left.
 constexpr int kRestartSignal = SIGUSR1;
 
@@ -99,6 +101,7 @@ class Daemon final : private ProcessHooks {
   void BeginLeave();
   void EndForRestart();
   void FeedWatchdog(std::chrono::microseconds interval);
+  void KeepReaping();
   void FollowAddress();
   [[noreturn]] void EndDuringStart();
   [[noreturn]] void EndAtOnce();
@@ -111,6 +114,7 @@ class Daemon final : private ProcessHooks {
   asio::io_context io_{1};
   asio::signal_set signals_{io_};
   asio::steady_timer watchdog_{io_};
+  asio::steady_timer reaper_{io_};
   bool leaving_ = false;
   bool restarting_ = false;
 
@@ -172,6 +176,7 @@ void Daemon::OnTimer() {
 DaemonExit Daemon::Run() {
   WaitForSignal();
   if (const auto timeout = WatchdogTimeout()) FeedWatchdog(*timeout / 6);
+  if (getpid() == 1) KeepReaping();
   io_.run();
 
   const DaemonExit exit = restart_->is_prepared() ? kExitTryAgain : kExitOk;
@@ -280,6 +285,14 @@ void Daemon::FeedWatchdog(std::chrono::microseconds interval) {
   watchdog_.expires_after(interval);
   watchdog_.async_wait([this, interval](error_code error) {
     if (!error) FeedWatchdog(interval);
+  });
+}
+
+void Daemon::KeepReaping() {
+  ReapOrphans();
+  reaper_.expires_after(kReapInterval);
+  reaper_.async_wait([this](error_code error) {
+    if (!error) KeepReaping();
   });
 }
 

@@ -26,6 +26,7 @@
 
 #if GOOGLE_PROTOBUF_VERSION < 4022000
 #include <google/protobuf/stubs/logging.h>
+#include <sys/wait.h>
 #else
 #include "absl/log/globals.h"
 #endif
@@ -53,6 +54,13 @@ bool HardenProcess() {
 size_t RaiseOpenFilesLimit() {
   constexpr size_t kWanted = 16'384;
   return RaiseOwnOpenFilesLimit(kWanted);
+}
+
+// The kernel gives orphans to the main thread. A check or handler is the child of the thread that
+// awaits it, so __WNOTHREAD leaves its status alone.
+void ReapOrphans() {
+  while (waitpid(-1, nullptr, WNOHANG | __WNOTHREAD) > 0) {
+  }
 }
 
 void SilenceProtobuf() {

@@ -23,6 +23,9 @@ size_t RaiseOpenFilesLimit();
 // limits. Its callers log such failures.
 void SilenceProtobuf();
 
+// Reaps the orphans that PID 1 has adopted. Call it on the main thread, which starts no program.
+void ReapOrphans();
+
 // To the service manager, where one listens; nothing otherwise. Any thread; nobody waits for it.
 void NotifyReady();
 void NotifyReloading();
