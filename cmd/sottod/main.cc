@@ -28,6 +28,7 @@
 #include "gossip/server/program/start_exit.h"
 #include "gossip/server/start_checks.h"
 #include "sotto/coded_error.h"
+#include "cmd/sottod/node_owner.h"
 
 namespace sotto {
 namespace {
@@ -62,6 +63,13 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
   const ConfigResult loaded = restart->Load(sources);
   if (IsUnconfigured(sources, loaded)) {
     Say(UnconfiguredText());
+    return kStartBadConfig;
+  }
+  // Root's check runs as the node's owner.
+  const bool checks_as_owner = flags.check && geteuid() == 0;
+  if (const std::string text = checks_as_owner ? "" : WrongUserText(sources.path, loaded);
+      !text.empty()) {
+    Say(text);
     return kStartBadConfig;
   }
   const absl::Status prepared =

@@ -185,6 +185,46 @@ class RunTest(unittest.TestCase):
         self.assertEqual(self.stop("b"), 0)
         self.assertEqual(self.log("b").count("Waiting for the command"), 1)
 
+    def test_a_reset_of_the_last_issuer_needs_its_own_consent(self) -> None:
+        self.start_single_issuer()
+        self.start("b", self.member("a"))
+        self.wait_for_cluster("a", "a", "b")
+        code, text = self.sotto(self.node("a"), "reset", "--yes")
+        self.assertEqual(code, 5, text)
+        self.assertIn("--yes-last-issuer", text)
+        self.wait_for_cluster("a", "a", "b")
+        code, text = self.sotto(self.node("a"), "reset", "--yes", "--yes-last-issuer")
+        self.assertEqual(code, 0, text)
+
+    def test_sottod_as_pid_1_reaps_orphans_but_not_its_checks(self) -> None:
+        skip_without_root()
+        self.cluster.init("a", start=False)
+        with open(self.cluster.config("a"), "a", encoding="utf-8") as config:
+            config.write('[[service]]\nname = "web"\nport = 1\ncheck = { interval = "500ms", '
+                         'run = ["/bin/sh", "-c", "sleep 60 & exit 0"] }\n')
+        self.cluster.spawn("a", [*AS_PID_1, *self.cluster.argv("a")])
+        self.wait_for("the check passes", lambda: "service_passing" in self.log("a"))
+        daemon, = self.children(self.cluster.pid("a"))
+        self.wait_for("no child is left", lambda: not self.children(daemon))
+        self.assertNotIn("service_failing", self.log("a"))
+
+    def test_sottod_names_the_owner_of_another_users_node(self) -> None:
+        skip_without_root()
+        self.cluster.init("a", start=False)
+        self.directory.chmod(0o755)
+        files = sorted(self.directory.rglob("*"))
+        for path in files:
+            shutil.chown(path, "nobody")
+        sottod = shutil.copy(self.cluster.programs.sottod, self.enterContext(temporary_directory()))
+        Path(sottod).parent.chmod(0o755)
+        for user in ("root", "daemon"):
+            done = self.cluster.execute(
+                ["setpriv", "--reuid", user, sottod, "--config", self.cluster.config("a")])
+            self.assertEqual(done.returncode, 78, done.stderr)
+            self.assertRegex(done.stderr, "^error .* user nobody.*\n.*runuser -u nobody")
+            self.assertNotRegex(done.stderr, "chown|install -d")
+        self.assertEqual(sorted(self.directory.rglob("*")), files)
+
     def test_a_reset_that_cannot_finish_keeps_the_ca_key(self) -> None:
         skip_without_root()
         self.cluster.init("a", start=False)
