@@ -144,19 +144,23 @@ class RealDaemon(unittest.TestCase):
         with self.client.publisher() as publisher:
             self.assertRaisesRegex(TypeError, "no default topic", publisher.publish, "x")
 
-    def publisher_that_raised_for(self, payload):
+    @contextlib.contextmanager
+    def publisher_that_logged_for(self, payload):
         link = self.enterContext(temporary_directory()) + "/link"
-        publisher = self.enterContext(Client(link).publisher(patience=0))
+        publisher = Client(link).publisher(patience=0)
         publisher.publish("lost", self.topic)
         wait_for_failure(publisher)
         os.symlink(self.path, link)
-        with self.assertRaisesRegex(SottoError, "DAEMON_UNREACHABLE") as caught:
+        with self.assertLogs("sotto_client", "WARNING"):
             publisher.publish(payload, self.topic)
+        with self.assertNoLogs("sotto_client"):
+            yield publisher
+        with self.assertRaisesRegex(SottoError, "DAEMON_UNREACHABLE") as caught:
+            publisher.close()
         self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).code, "DAEMON_UNREACHABLE")
-        return publisher
 
     def test_an_old_error_discards_no_new_message(self):
-        with self.publisher_that_raised_for("new") as publisher:
+        with self.publisher_that_logged_for("new") as publisher:
             self.assertEqual(self.items.read(timeout=LIMIT_S).payload, b"new")
             publisher.publish("new", self.topic)
         self.assertEqual(self.received(), [b"new"])
@@ -164,7 +168,7 @@ class RealDaemon(unittest.TestCase):
     def test_each_call_after_an_old_error_sends_its_message(self):
         for size in (1, 600_000):
             for later in ("", "a", "aa", "ba"):
-                with self.publisher_that_raised_for("a" * size) as publisher:
+                with self.publisher_that_logged_for("a" * size) as publisher:
                     for letter in later:
                         publisher.publish(letter * size, self.topic)
                 self.assertEqual("".join(chr(each[0]) for each in self.received()), "a" + later)
@@ -172,12 +176,10 @@ class RealDaemon(unittest.TestCase):
     def test_a_retry_is_sent_if_the_first_copy_failed(self):
         link = self.enterContext(temporary_directory()) + "/link"
         with Client(link).publisher(patience=0) as publisher:
-            publisher.publish("lost", self.topic)
-            wait_for_failure(publisher)
-            self.assertRaises(SottoError, publisher.publish, "a", self.topic)
-            wait_for_failure(publisher)
+            publisher.publish("a", self.topic)
+            self.assertRaises(SottoError, publisher.flush)
             os.symlink(self.path, link)
-            self.assertRaises(SottoError, publisher.publish, "a", self.topic)
+            publisher.publish("a", self.topic)
         self.assertEqual(self.received(), [b"a"])
 
     def test_an_exception_from_a_signal_handler_loses_nothing(self):

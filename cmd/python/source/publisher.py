@@ -2,6 +2,7 @@
 
 import atexit
 import contextlib
+import logging
 import math
 import os
 import sys
@@ -42,8 +43,9 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self._is_sending = False  # the thread will look at the queue again, and nothing has failed
         self._watches: dict[str, _Watch] = {}  # by topic; "" stands for all
         self._has_dropped = False
-        self._taken = self._finished = 0.0  # counts of messages
-        self._error: SottoError | None = None
+        self._taken = self._finished = self._taken_at_error = 0.0  # counts of messages
+        self._error: SottoError | None = None  # for the next flush
+        self._unlogged: SottoError | None = None  # for the next publish()
         self._changed = self._conditions.setdefault(os.getpid(), threading.Condition())
         threading.Thread(target=self._run, args=(self._changed, os.getpid()), daemon=True).start()
         self._pid = os.getpid()
@@ -52,7 +54,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self.close()
 
     def publish(self, payload: str | bytes, topic: str | None = None) -> None:
-        """Queues a message of up to 1 MiB, even if it then raises an earlier message's error."""
+        """Queues a message of up to 1 MiB. It only logs the error of an earlier message."""
         if type(payload) is not bytes:  # the formatting copies a buffer that the caller may reuse
             payload = payload.encode() if isinstance(payload, str) else b"%b" % payload
         message = payload if topic is None and self._topic else (_checked_topic(topic), payload)
@@ -68,16 +70,25 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                     lambda: self._room >= 0 or not self._queue or self._is_closed)
         self._queue.append(message)
         if is_new_topic or not self._is_sending:
-            with self._changed:
-                self._check_open()
-                self._watch(self._topic if topic in (None, self._topic) else "")
-                self._is_sending = bool(self._queue) and not self._lacks_watch()
-                self._changed.notify_all()
-                if self._is_at_limit():  # nobody would report the loss of a queued message
-                    queued = self._taken + len(self._queue)
-                    self._changed.wait_for(
-                        lambda: self._finished >= queued or not self._is_at_limit())
-                self._raise_error()
+            self._start_sending(self._topic if topic in (None, self._topic) else "")
+
+    def _start_sending(self, watched_topic: str) -> None:
+        with self._changed:
+            self._check_open()
+            self._watch(watched_topic)
+            self._is_sending = bool(self._queue) and not self._lacks_watch()
+            self._changed.notify_all()
+            earlier, self._unlogged = self._unlogged, None
+            own, for_flush = None, self._error
+            if self._is_at_limit():  # nobody would report the loss of a queued message
+                queued = self._taken + len(self._queue)
+                self._changed.wait_for(lambda: self._finished >= queued or not self._is_at_limit())
+                if self._taken_at_error >= queued and self._unlogged:
+                    own, self._unlogged, self._error = self._unlogged, None, for_flush
+        if earlier:  # without the lock, because a log handler may publish
+            logging.getLogger("sotto_client").warning("earlier messages may be lost: %s", earlier)
+        if own:
+            raise own
 
     def flush(self) -> None:
         """Waits until sottod has accepted the messages that were queued before the call."""
@@ -139,7 +150,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 self._raise_error()
 
     def _raise_error(self) -> None:
-        error, self._error = self._error, None
+        error, self._error, self._unlogged = self._error, None, None
         if error is not None:
             error.add_note("This error is about messages that were queued earlier.")
             raise error
@@ -160,7 +171,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 self._is_sending, self._finished = False, self._taken
                 changed.notify_all()
                 self._await_work(changed, pid)
-                self._is_sending = not (self._error or self._is_closed or self._lacks_watch())
+                self._is_sending = not (self._unlogged or self._is_closed or self._lacks_watch())
                 changed.notify_all()
                 if not (messages := self._take()):
                     self._finished = math.inf  # it is closed, so no flush may wait any more
@@ -174,12 +185,15 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                     if os.getpid() != pid:
                         return
                     with changed:
-                        self._error, self._is_sending, self._has_dropped = error, False, True
+                        self._error = self._unlogged = error
+                        self._is_sending, self._has_dropped = False, True
                         for watch in self._watches.values():
                             watch.cut()  # the gap must not wait for the publisher's end
                         self._keep_watches_open()
-                        if error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
+                        if is_down := error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
                             self._take()  # sottod hangs or stays down, so drop the whole queue
+                        self._taken_at_error = self._taken
+                        if is_down:
                             break
 
     def _await_work(self, changed: threading.Condition, pid: int) -> None:
