@@ -10,6 +10,7 @@ namespace {
 constexpr Duration kStatusInterval = Duration::Seconds(1);
 constexpr Duration kIdlePollDelay = Duration::Seconds(4);
 constexpr Duration kPollDelayPerMember = Duration::Millis(20);  // 50 idle polls a second in all
+constexpr Duration kContactGapMax = Duration::Millis(2'500);    // allows one lost poll
 constexpr int kUnansweredMax = 4;
 constexpr size_t kListRequestPeers = 3;
 constexpr Duration kUseLasts = Duration::Seconds(60);
@@ -180,6 +181,20 @@ void Monitor::OnPollReply(const std::string& from, const Message& reply) {
       reply.code == ReplyCode::kWaiting && !reply.wait_names && !voter_.list().wait_names;
   if (reply.ballot != 0) own_pause_ends_ = ctx_.now + kStatusInterval * kUnansweredMax;
   if (HasMajority(0)) is_unconfirmed_ = false;
+  NoteContact();
+}
+
+void Monitor::NoteContact() {
+  std::vector<Instant> answers;
+  for (const auto& [name, polled] : polled_) {
+    if (polled.answered_round != 0) answers.push_back(polled.answered_at);
+  }
+  const size_t needed = voter_.list().voters.size() - voter_.list().majority() + 1;
+  if (answers.size() < needed) return;
+  std::ranges::sort(answers);
+  const Instant heard = answers[answers.size() - needed];
+  if (heard > ctx_.contact_until + kContactGapMax) ctx_.contact_from = heard;
+  ctx_.contact_until = std::max(ctx_.contact_until, heard);
 }
 
 // The pages of a round can arrive in any order. They count once none is missing.

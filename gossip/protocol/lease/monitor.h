@@ -70,6 +70,7 @@ class Monitor {
   void AskPage(Reading& reading, const std::string& after);
   void ExtendWhileAnswering(Reading& reading) const;
   void OnPollReply(const std::string& from, const Message& reply);
+  void NoteContact();
   void OnPage(Reading& reading, const Message& reply);
   void EndListing();
 

@@ -47,6 +47,9 @@ struct Context {
   };
   // The time of day. It only raises tokens.
   std::function<int64_t()> unix_ms = [] { return int64_t{0}; };
+  // The latest unbroken period in which this host heard enough voters to block a majority.
+  Instant contact_from{};
+  Instant contact_until{};
 };
 
 // Repeats one request to each target until the target says yes or the round ends.

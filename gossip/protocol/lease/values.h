@@ -249,7 +249,8 @@ struct HeldLease : GrantInfo {
 
 // A change of holder, as one voter saw it.
 struct HolderChange {
-  enum class Type : uint8_t { kAcquired, kReleased, kExpired };
+  // kUnknown: the grant ran out while this voter was paused or cut off.
+  enum class Type : uint8_t { kAcquired, kReleased, kExpired, kUnknown };
   Type type = Type::kAcquired;
   GrantInfo grant;
 };

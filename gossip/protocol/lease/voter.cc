@@ -235,6 +235,7 @@ ReplyCode Voter::OnRenew(const std::string& from, const Message& request, Messag
     // The description comes first, so that it says whether the grant is from before a restart.
     ctx_.changes.push_back(
         {HolderChange::Type::kAcquired, Describe(request.name, state_.grants[request.name])});
+    ctx_.changes.back().grant.is_restored |= running.doubted == request.holder;
     running.has_won = true;
   }
   return ReplyCode::kYes;
@@ -497,10 +498,23 @@ uint32_t Voter::RivalPriority(const std::string& member, const std::string& name
   return waiter.member != member && ctx_.now < waiter.until ? waiter.priority : 0;
 }
 
+// Whether the other voters may have renewed a grant that has run out here.
+bool Voter::MayHaveMissedRenewals(const std::string& name) const {
+  const StoredGrant& grant = state_.grants.at(name);
+  if (grant.member == ctx_.self || list().voters.size() <= list().majority()) return false;
+  // Two renewals were due by then, and later ones had time to arrive.
+  const Instant due = running_.at(name).expires - grant.ttl + grant.ttl * 2 / kRenewalsPerTtl;
+  return ctx_.contact_from > due || ctx_.contact_until < due;
+}
+
 void Voter::ReportEnd(const std::string& name, HolderChange::Type type) {
   if (!std::exchange(running_[name].has_won, false)) return;
   // A former voter gets no renewals, so an expiry there says nothing about the holder.
   if (VotingState() == ReplyCode::kNotVoter) return;
+  if (type == HolderChange::Type::kExpired && MayHaveMissedRenewals(name)) {
+    type = HolderChange::Type::kUnknown;
+    running_[name].doubted = state_.grants[name].holder;
+  }
   ctx_.changes.push_back({type, Describe(name, state_.grants[name])});
 }
 

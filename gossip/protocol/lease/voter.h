@@ -67,6 +67,7 @@ class Voter {
     PreferredWaiter preferred;
     Instant since;
     bool has_won = false;  // a renewal has shown that the grant had a majority
+    uint64_t doubted = 0;  // this holder's end was reported as kUnknown
   };
   struct DiskTest {
     uint64_t round = 0;
@@ -108,6 +109,7 @@ class Voter {
   bool ExceedsApplicationLimit(const Message& request) const;
   std::optional<Usage> HighUsage() const;
   uint32_t RivalPriority(const std::string& member, const std::string& name) const;
+  bool MayHaveMissedRenewals(const std::string& name) const;
   void ReportEnd(const std::string& name, HolderChange::Type type);
   void RequestTestWrite();
   const StoredGrant* FindLive(const std::string& name) const;

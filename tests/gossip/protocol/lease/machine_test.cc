@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/lease/world.h"
@@ -609,6 +610,36 @@ TEST_F(LeaseMachineTest, WaitersWinInOrderOfPriorityAndVotersReportIt) {
     seen += change.grant.member + "+-!"[static_cast<size_t>(change.type)];
   }
   EXPECT_EQ(seen, "a+a-f+f!e+e!d+d!c+c!b+b!");
+}
+
+TEST_F(LeaseMachineTest, AVoterThatIsCutOffReportsOnlyItsOwnLoss) {
+  NameThree();
+  const auto reports = [&](size_t host) {
+    std::string seen;
+    for (const HolderChange& change : std::exchange(world_.host(host).changes, {})) {
+      seen += change.grant.is_restored ? '=' : "+-!?"[static_cast<size_t>(change.type)];
+    }
+    return seen;
+  };
+  const auto holder = AcquireAndRenew(1);
+  world_.Isolate(0);
+  world_.RunFor(kSecond * 10);
+  world_.network().cuts.clear();
+  world_.RunFor(kSecond * 5);
+  EXPECT_EQ(holder->losses, 0);
+  EXPECT_EQ(reports(0), "+?=");
+  world_.Isolate(1);
+  world_.RunFor(kSecond * 10);
+  EXPECT_EQ(reports(0), "!");
+  EXPECT_EQ(reports(1), "+!");
+}
+
+TEST_F(LeaseMachineTest, OneOfTwoVotersKnowsThatTheOtherHasLostItsLease) {
+  ASSERT_EQ(Name(0, {"a", "b"}).outcome, Outcome::kOk);
+  const auto holder = AcquireAndRenew(1);
+  world_.Isolate(0);
+  world_.RunFor(kSecond * 10);
+  EXPECT_EQ(world_.host(0).changes.back().type, HolderChange::Type::kExpired);
 }
 
 TEST_F(LeaseMachineTest, ALateReplyRenewsFromTheStartOfItsOwnRound) {
