@@ -43,11 +43,16 @@ void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view
       shown.detail += (shown.detail.empty() ? "" : "; ") + evidence;
     }
   }
-  events_.Append(std::move(shown));
   const MemberInfo* member = nullptr;
   for (const MemberInfo& row : view.members) {
     if (row.name == event.member) member = &row;
   }
+  if (event.kind == EventKind::kUpdated && shown.detail.empty() && member != nullptr) {
+    for (const Tag& tag : member->claims->tags) {
+      shown.detail += (shown.detail.empty() ? "tags: " : ", ") + tag.key + "=" + tag.value;
+    }
+  }
+  events_.Append(std::move(shown));
   if (agent.MayActOn(event)) handlers_.OnEvent(record.event, event, member);
 }
 

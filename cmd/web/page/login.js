@@ -3,6 +3,9 @@
 const form = document.querySelector("form");
 if (form?.user.value) form.password.focus();
 
+// After a wrong password, this page is the result of a POST, which Back would ask to repeat.
+history.replaceState(null, "", location.href);
+
 // After a link from another site, the browser withholds the session's cookie, which is
 // SameSite=Strict. It sends the cookie with this page's own requests.
 const session = await fetch("api/session").catch(() => null);
