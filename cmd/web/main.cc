@@ -25,7 +25,6 @@
 #include "gossip/server/program/start_exit.h"
 #include "gossip/server/program/version.h"
 #include "sotto/coded_error.h"
-#include "sotto/endpoint_text.h"
 #include "store/files/typed_path.h"
 
 extern char** environ;
@@ -73,17 +72,6 @@ std::string ErrorLines(const absl::Status& status) {
 
 void Complain(const absl::Status& status) { std::cerr << ErrorLines(status); }
 
-// `bind` is the address in use, which a reload does not change. Any address other than loopback has
-// logins, because CheckOpen demands them.
-std::string PlainHttpWarning(const WebSettings& settings, const Endpoint& bind) {
-  if (IsLoopback(bind) || !settings.certificate.empty() || settings.behind_proxy) return "";
-  return WithJournalPriority(
-      "warning: sotto-web serves logins over plain HTTP, so passwords, tokens and cookies cross "
-      "the network unencrypted. Set certificate and key in web.toml, or behind_proxy if a proxy "
-      "terminates TLS.\n",
-      LogLevel::kWarn);
-}
-
 const char* Audience(const WebSettings& settings) {
   if (settings.has_accounts()) return "";
   return settings.open ? " without authentication (open to all local users)"
@@ -93,9 +81,8 @@ const char* Audience(const WebSettings& settings) {
 // Reloads the configuration. A reload without a signal logs only what is new.
 class Reloader {
  public:
-  Reloader(std::string path, const WebSettings& settings, WebServer* server)
-      : path_(std::move(path)), bind_(settings.bind), server_(server) {
-    last_ = Reloaded(settings);
+  Reloader(std::string path, WebServer* server) : path_(std::move(path)), server_(server) {
+    last_ = Reloaded();
   }
 
   // Returns whether the configuration was applied.
@@ -108,23 +95,20 @@ class Reloader {
   }
 
  private:
-  std::string Reloaded(const WebSettings& settings) const {
+  std::string Reloaded() const {
     return WithJournalPriority(
-               "reloaded the configuration; listening on " + server_->address() + "\n",
-               LogLevel::kInfo) +
-           PlainHttpWarning(settings, bind_);
+        "reloaded the configuration; listening on " + server_->address() + "\n", LogLevel::kInfo);
   }
 
   absl::StatusOr<std::string> Apply() {
     SOTTO_ASSIGN_OR_RETURN(const WebSettings settings, LoadWebSettings(path_, Environment()));
     SOTTO_ASSIGN_OR_RETURN(const auto needs_restart, server_->Reload(settings));
-    if (needs_restart.empty()) return Reloaded(settings);
-    return absl::StrCat(Reloaded(settings), "warning: restart sotto-web to apply the change to ",
+    if (needs_restart.empty()) return Reloaded();
+    return absl::StrCat(Reloaded(), "warning: restart sotto-web to apply the change to ",
                         absl::StrJoin(needs_restart, " and "), "\n");
   }
 
   const std::string path_;
-  const Endpoint bind_;
   WebServer* const server_;
   std::string last_;
 };
@@ -156,9 +140,8 @@ int Run(const std::string& path) {
   std::cerr << WithJournalPriority(
       absl::StrCat("sotto-web is listening on ", (*server)->address(), Audience(*settings), "\n"),
       LogLevel::kInfo);
-  std::cerr << PlainHttpWarning(*settings, settings->bind);
   NotifyServiceManager("READY=1");
-  Reloader reloader(path, *settings, server->get());
+  Reloader reloader(path, server->get());
   while (true) {
     siginfo_t request{};
     const int signal = sigtimedwait(&signals, &request, &kLookAgain);

@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/error_details.h"
 #include "gossip/server/codes/codes.h"
 #include "sotto/coded_error.h"
 
@@ -42,7 +43,7 @@ std::string WebErrorText(const absl::Status& status) {
   const std::string code = ErrorCode(status);
   std::string text = absl::StrCat("error ", code, ": ", status.message(), "\n");
   const CodeInfo* page = FindCode(code);
-  if (page == nullptr) return text;
+  if (page == nullptr || (code == codes::kWebConfigInvalid && HasOwnAdvice(status))) return text;
   std::string why(page->why);
   std::string fix(page->fix);
   for (const Advice& advice : kAdvice) {

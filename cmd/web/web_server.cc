@@ -153,6 +153,7 @@ absl::StatusOr<std::vector<std::string>> WebServer::Reload(const WebSettings& se
   SOTTO_RETURN_IF_ERROR(CheckOpen(exposed));
   if (!next.has_accounts() && now.has_accounts()) return NeedsRestart("has no users or tokens");
   if (next.certificate.empty() && !now.certificate.empty()) return NeedsRestart("turns TLS off");
+  SOTTO_RETURN_IF_ERROR(CheckEncrypted(next));
   SOTTO_ASSIGN_OR_RETURN(Tls tls, TlsOf(next));
   SOTTO_ASSIGN_OR_RETURN(SecretBytes secret, CookieSecretOf(next));
 

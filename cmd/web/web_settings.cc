@@ -12,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/web/accounts.h"
 #include "gossip/base/duration.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/http_bind.h"
 #include "gossip/server/config/toml_text.h"
@@ -94,10 +95,12 @@ absl::Status Set(WebSettings* out, std::string_view key, const std::string& valu
       return Invalid(where, "session must be between 1m and " + ToText(kSessionMax));
     }
     out->session = std::chrono::seconds(session->millis() / 1'000);
-  } else if (key == "behind_proxy" || key == "open") {
+  } else if (key == "behind_proxy" || key == "plain_http" || key == "open") {
     if (value != "true" && value != "false")
       return Invalid(where, std::string(key) + " must be true or false");
-    (key == "open" ? out->open : out->behind_proxy) = value == "true";
+    (key == "open"         ? out->open
+     : key == "plain_http" ? out->plain_http
+                           : out->behind_proxy) = value == "true";
   } else if (key == "nodes") {
     out->nodes = absl::StrSplit(value, ',', absl::SkipEmpty());
     for (std::string& node : out->nodes) node = AbsolutePath(node, base);
@@ -196,7 +199,7 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
     return Invalid(path, "the file does not exist");
   if (!read.ok() && !may_lack) return read;
   for (const char* const key : {"bind", "nodes", "certificate", "key", "cookie_secret",
-                                "logout_file", "session", "behind_proxy", "open"}) {
+                                "logout_file", "session", "behind_proxy", "plain_http", "open"}) {
     const std::string name = "SOTTO_WEB_" + absl::AsciiStrToUpper(key);
     const auto found = env.find(name);
     if (found == env.end()) continue;
@@ -209,7 +212,21 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
     settings.logout_file = DefaultLogoutFile(settings.cookie_secret, env);
   }
   SOTTO_RETURN_IF_ERROR(CheckOpen(settings));
+  SOTTO_RETURN_IF_ERROR(CheckEncrypted(settings));
   return settings;
+}
+
+absl::Status CheckEncrypted(const WebSettings& settings) {
+  if (IsLoopback(settings.bind) || !settings.certificate.empty() || settings.behind_proxy ||
+      settings.plain_http) {
+    return absl::OkStatus();
+  }
+  return AdvisedError(
+      absl::StatusCode::kFailedPrecondition, codes::kWebConfigInvalid,
+      absl::StrCat(
+          "refusing to take passwords and tokens over plain HTTP on ", ToString(settings.bind),
+          ". Set certificate and key in web.toml, or behind_proxy = true if a proxy "
+          "terminates TLS. On an encrypted network, such as a VPN, set plain_http = true"));
 }
 
 absl::Status CheckOpen(const WebSettings& settings) {

@@ -23,6 +23,7 @@ struct WebSettings {
   std::string logout_file;    // empty: logouts are kept in memory only
   std::chrono::seconds session = std::chrono::hours(12);
   bool behind_proxy = false;  // a proxy terminates TLS and sets X-Forwarded-For
+  bool plain_http = false;    // the network is trusted with logins, as a VPN can be
   bool open = false;  // without accounts, serve all local users, not only the sockets' readers
   std::map<std::string, std::string> users;   // name to bcrypt hash
   std::map<std::string, std::string> tokens;  // name to "sha256:…"
@@ -33,14 +34,16 @@ struct WebSettings {
 inline constexpr char kDefaultWebConfig[] = "/etc/sotto-web/web.toml";
 
 // Reads the file, then applies the overrides in `env`: SOTTO_WEB_BIND, _NODES, _CERTIFICATE, _KEY,
-// _COOKIE_SECRET, _LOGOUT_FILE, _SESSION, _BEHIND_PROXY, _OPEN. Only the default file may be
-// missing. Relative paths in the file start at its directory.
-// Errors: WEB_CONFIG_INVALID with file and line; WEB_OPEN_TO_ALL (see CheckOpen).
+// _COOKIE_SECRET, _LOGOUT_FILE, _SESSION, _BEHIND_PROXY, _PLAIN_HTTP, _OPEN. Only the default file
+// may be missing. Relative paths in the file start at its directory.
+// Errors: WEB_CONFIG_INVALID with file and line; those of CheckOpen and CheckEncrypted.
 absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
                                             const std::map<std::string, std::string>& env);
 
 // Returns WEB_OPEN_TO_ALL if other hosts could reach the web UI without authentication.
 absl::Status CheckOpen(const WebSettings& settings);
+// Returns WEB_CONFIG_INVALID if logins would cross the network unencrypted, unless that is chosen.
+absl::Status CheckEncrypted(const WebSettings& settings);
 
 }  // namespace sotto
 

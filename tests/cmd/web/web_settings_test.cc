@@ -36,7 +36,7 @@ TEST_F(WebSettingsTest, BindsToLoopbackByDefault) {
 TEST_F(WebSettingsTest, ANonLoopbackAddressRequiresALogin) {
   const std::string beyond = "[web]\nbind = \"10.0.3.11:7980\"\n";
   EXPECT_THAT(Load(beyond), HasCode("WEB_OPEN_TO_ALL"));
-  const auto settings = Load(beyond + kUser);
+  const auto settings = Load(beyond + "plain_http = true\n" + kUser);
   SOTTO_ASSERT_OK(settings);
   EXPECT_TRUE(settings->has_accounts());
 }
