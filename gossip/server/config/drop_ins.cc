@@ -19,7 +19,7 @@ namespace {
 // "10-log.toml.txt", "10-log.conf", "10-log.tml"; not "10-log.toml.bak".
 bool LooksMeant(std::string_view lower_name) {
   for (const std::string_view end : {".toml.txt", ".conf", ".cnf", ".cfg", ".ini", ".yaml", ".yml",
-                                     ".json", ".tml", ".tom", ".toml.toml"}) {
+                                     ".json", ".hcl", ".tml", ".tom", ".toml.toml"}) {
     if (lower_name.ends_with(end)) return true;
   }
   return false;

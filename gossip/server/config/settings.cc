@@ -140,7 +140,25 @@ class TomlWalk {
     findings_.push_back({at.line, at.column, std::move(finding)});
   }
 
+  // Returns whether there was one.
+  bool ReportUnquotedTags(const KeySpec& spec, const toml::node& node) {
+    if (!node.is_table()) return false;
+    const size_t before = findings_.size();
+    for (const auto& [key, value] : *node.as_table()) {
+      if (value.is_string()) continue;
+      const toml::source_position at = value.source().begin;
+      Report(at, {.code = codes::kConfigWrongType,
+                  .where = Where(at),
+                  .message = absl::StrCat(std::string(spec.key), ": the tag \"", Shown(key.str()),
+                                          "\" is ", std::string(Got(value)),
+                                          "; expected a string in quotes"),
+                  .setting = std::string(spec.key)});
+    }
+    return findings_.size() > before;
+  }
+
   void Key(const KeySpec& spec, const toml::node& node) {
+    if (spec.type == ValueType::kTags && ReportUnquotedTags(spec, node)) return;
     const toml::source_position at = node.source().begin;
     const std::optional<absl::StatusOr<Value>> converted = Convert(spec, node);
     if (!converted.has_value()) {

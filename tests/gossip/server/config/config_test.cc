@@ -233,6 +233,7 @@ TEST(LoadConfig, TellsWhatItPassesOverInConfD) {
   Write(dir.File("conf.d/10-A.TOML"), "[log]\nlevel = 'warn'\n");
   Write(dir.File("conf.d/20-b.toml.txt"), "[log]\nlevel = 'error'\n");
   Write(dir.File("conf.d/30-c.conf"), "[log]\nlevel = 'error'\n");
+  Write(dir.File("conf.d/35-web.hcl"), "service {}\n");
   for (const char* other : {"README", ".40-d.toml", "50-e.toml~", "60-f.toml.dpkg-old"}) {
     Write(dir.File("conf.d/" + std::string(other)), "not read");
   }
@@ -241,7 +242,7 @@ TEST(LoadConfig, TellsWhatItPassesOverInConfD) {
   EXPECT_EQ(result.config.log.level, LogLevel::kWarn);
   const std::string said = ": this file is ignored because its name does not end in .toml";
   EXPECT_THAT(Lines(result), testing::UnorderedElementsAre(dir.File("conf.d/20-b.toml.txt") + said,
-                                                           dir.File("conf.d/30-c.conf") + said));
+                                                           dir.File("conf.d/30-c.conf") + said, dir.File("conf.d/35-web.hcl") + said));
 }
 
 TEST(LoadConfig, TellsTheFirstOfManyErrorsAndACount) {
@@ -497,7 +498,7 @@ TEST(LoadConfig, RefusesWhatMakesNoSense) {
       {"socket too long", long_socket.c_str(), "SOCKET_PATH_TOO_LONG", "107"},
       {"tags too long", long_tags.c_str(), "TAGS_INVALID", "512"},
       {"tag key", "[node.tags]\n'a b' = 'x'\n", "TAGS_INVALID", "key"},
-      {"tag value", "[node.tags]\na = 1\n", "CONFIG_WRONG_TYPE", "table of strings"},
+      {"tag value", "[node.tags]\na = 1\n", "CONFIG_WRONG_TYPE", "\"a\" is an integer"},
       {"quoted dot", "'node.name' = 'x'\n", "CONFIG_UNKNOWN_KEY", "node.name"},
       {"datagram too long", "[gossip]\ndatagram_bytes_max = 2049\n", "CONFIG_OUT_OF_RANGE", "2048"},
       {"negative", "[gossip]\nindirect_probes = -1\n", "CONFIG_OUT_OF_RANGE", "-1"},
