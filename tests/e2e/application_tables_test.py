@@ -94,7 +94,7 @@ class ServerCase(unittest.TestCase):
                                   "WHERE table_schema IN ('app', 'public')"), "2")
         self.follow_advice(refusal.stderr.replace('\\"', '"'))
         self.cluster.stop("b")
-        self.cluster.names.remove("b")
+        self.cluster.names.clear()
         self.start_replica("r1")
         self.wait_for_key(self.key)
         wait_for("the row", lambda: self.sql(f"SELECT count(*) FROM {discovery}") == "1")
@@ -422,6 +422,16 @@ class PostgresTest(ServerCase):
         self.assertEqual(self.sql(keys), before)
         self.cluster.run("b", "keys", "rotate")
         self.assertNotEqual(self.sql(keys), before)
+
+    def test_a_rejoin_replaces_no_key_in_the_members_database(self):
+        self.cluster.host("a").settings["store.poll"] = "10m"
+        self.init()
+        self.cluster.join("b", self.cluster.invite("a", "b"), "--store", self.url, start=False)
+        token = self.cluster.invite("a", "b")
+        # As if the members had just replaced the key that the issuer hands out.
+        self.sql("UPDATE ClusterKeys SET KeyId = '0123-4567'")
+        self.assertIn("Rejoined", self.cluster.join("b", token, "--rejoin", start=False))
+        self.assertEqual(self.sql("SELECT KeyId FROM ClusterKeys"), "0123-4567")
 
     def hide_tables(self):
         """Leaves the database as 0.9.0 did."""

@@ -10,6 +10,7 @@ import socket
 import sys
 import time
 import unittest
+from unittest import mock
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from local_cluster import Cluster, temporary_directory  # noqa: E402
@@ -97,6 +98,9 @@ class Limits(unittest.TestCase):
         for count in range(1, 100):
             extra.publish("x")
             self.assertEqual(extra._finished, count)
+        with mock.patch.object(extra, "_post", side_effect=SottoError("API_FORBIDDEN", "")):
+            self.assertRaisesRegex(SottoError, "API_FORBIDDEN", extra.publish, "refused")
+        extra.flush()  # that error was the message's own, and is raised once
         with self.operator.publisher("t") as own:
             wait_for("the operator's watch", lambda: own._watches["t"]._id)
         self.subscribe(self.app, ["t"] * 64)
