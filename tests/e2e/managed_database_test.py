@@ -157,7 +157,7 @@ class PostgresTest(unittest.TestCase):
             (self.cluster.home(name) / "conf.d").mkdir(parents=True)
             (self.cluster.home(name) / "conf.d/store.toml").write_text(f'store.ca = "{source}"\n')
         self.cluster.init("a", "--store", url, *password)
-        self.cluster.join("b", self.cluster.invite("a"), *password)
+        self.cluster.join("b", self.cluster.invite("a"), "--store", url, *password)
         self.cluster.wait_for_members()
         export = ("--config", self.cluster.config("b"), "keys", "export", *password, "--to")
         self.cluster.local("b", *export, "configured.key")
@@ -175,7 +175,7 @@ class PostgresTest(unittest.TestCase):
         self.server.store_flags()  # rewrites the password file
         self.cluster.run("a", "keys", "rotate")
         # A join makes sottod create keys, which needs room in the locked heap.
-        self.cluster.join("b", self.cluster.invite("a"), *self.server.store_flags()[-2:])
+        self.cluster.join("b", self.cluster.invite("a"), *self.server.store_flags())
         self.cluster.wait_for_members()
 
     def test_a_lost_connection_in_the_tls_handshake_is_an_outage(self):

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "cmd/sotto/commands/keys/store_target.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
@@ -171,7 +172,8 @@ absl::Status CheckOffer(const HostPlace& place, const JoinHostFlags& flags,
   if (!flags.store_url.empty()) {
     offer.bundle.store_url = flags.store_url;
     SOTTO_RETURN_IF_ERROR(password.Install());
-    SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(WithAnswer(first, offer), place));
+    SOTTO_ASSIGN_OR_RETURN(Config config, ConfigOf(WithAnswer(first, offer), place));
+    config.store.ca = ConfiguredStoreCa(place.config, flags.store_url);
     SOTTO_RETURN_IF_ERROR(CheckClusterUsesStore(config, offer));
   }
   if (offer.bundle.store_url.empty() && !flags.password_file.empty() && !flags.may_drop_password) {
