@@ -250,7 +250,7 @@ ReplyCode Voter::RecordGrant(const std::string& member, const Message& request) 
     // A grant that is replaced before its expiry was released, but this voter missed the release.
     ReportEnd(request.name, FindLive(request.name) ? HolderChange::Type::kReleased
                                                    : HolderChange::Type::kExpired);
-    running.since = ctx_.now;
+    if (running.doubted != request.holder) running.since = ctx_.now;
     grant = {std::max(grant.highest, request.token), request.holder, member, request.token,
              request.time};
     running.version = ++version_;
