@@ -124,6 +124,17 @@ class PageTest(unittest.TestCase):
         wait_for("the password has the focus",
                  lambda: self.page.run("return document.activeElement.name") == "password")
 
+    def test_1_back_does_not_repeat_a_wrong_login(self):
+        self.addCleanup(self.driver.delete_all_cookies)
+        self.log_in(self.cluster.url, "wrong")
+        wait_for("the password has the focus",
+                 lambda: self.page.run("return document.activeElement.name") == "password"
+                 and "Incorrect" in self.driver.page_source)
+        self.driver.find_element(By.NAME, "password").send_keys(PASSWORD + "\n")
+        self.page.expect("#members", "gw-1")
+        self.driver.back()
+        self.page.expect("#members", "gw-1")
+
     def test_2_the_page_shows_the_cluster(self):
         self.log_in(self.cluster.url)
         wait_for("all are alive", lambda: all(
@@ -189,6 +200,7 @@ class PageTest(unittest.TestCase):
         for view, selector in (("members", "#members"), ("events", "#events")):
             self.page.go(view)
             self.page.expect(selector, HOSTILE)
+        self.page.expect("#events", f"was updated tags: note={HOSTILE}")
         self.assertNotIn("hacked", self.driver.title)
         self.assertEqual(self.driver.find_elements(By.CSS_SELECTOR, "main img"), [])
 

@@ -361,12 +361,22 @@ class ViewsTest(SiteTest):
         self.browser.set_width(390)
         for view, card, parts in (
                 ("members", "#members", ".badge"), ("keys", "#keys", ".badge"),
-                ("services/gw", "#instances", ".badge"), ("locks", "#locks", ".badge"),
+                ("services/gw", "#instances", ":is(.badge, .port)"), ("locks", "#locks", ".badge"),
                 ("network", "#timeline", ".lane a"), ("", "#recent", ".text > div")):
             with self.subTest(view):
                 self.open("long", view).expect(card, LONG_NAME)
                 self.assertTrue(self.browser.texts(f"{card} {parts}"))
                 self.assertEqual(self.cut_off(f"{card} {parts}"), [])
+
+    def test_a_small_phone_shows_the_clusters_name(self):
+        self.addCleanup(self.browser.set_width, 1280)
+        self.browser.set_width(320)
+        page = self.open("troubled", "")
+        self.wait_until_loaded()
+        self.assertTrue(page.run("document.querySelector('#health .badge').lastChild"
+                                 "  .textContent = 'Needs attention';"
+                                 "const name = document.querySelector('.brand strong');"
+                                 "return name.scrollWidth <= name.clientWidth"))
 
     def test_long_tags_hide_nothing(self):
         page = self.open("long", "members")

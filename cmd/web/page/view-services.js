@@ -39,7 +39,8 @@ export function instanceTable(instances, first) {
     {title: "Instance", class: "wide", sort: (row) => row.id, cell: (row) => row.id},
     {title: "Check", class: "wrap", sort: (row) => row.label, cell: (row) => [
       badge(row.level, row.label), row.reason && muted(" ", REASONS[row.reason] ?? row.reason)]},
-    {title: "Address", class: "wrap", sort: endpoint, cell: (row) => mono(endpoint(row))},
+    {title: "Address", class: "wrap", sort: endpoint, cell: (row) =>
+      mono([endpoint(row).replace(/:\d+$/, ""), h("span.port", {}, `:${row.port}`)])},
     {title: "Weight", class: "number wider", sort: (row) => row.weight, cell: (row) => row.weight},
     {title: "Labels", class: "wide", cell: (row) => chips(row.labels, null, 4)},
     ...(rows.some((row) => row.tags?.length)
