@@ -264,7 +264,7 @@ void LeaseService::OnHolderChange(const lease::HolderChange& change) {
   using Type = lease::HolderChange::Type;
   constexpr const char* kEvents[] = {"lock_acquired", "lock_released", "lock_expired"};
   const lease::GrantInfo& grant = change.grant;
-  // A voter that restarted or was cut off learns again who holds each lock. Those holders have not changed.
+  // After a restart or a cut, a voter learns again who holds each lock. That is no change.
   const bool is_known = change.type == Type::kAcquired && grant.is_restored;
   if (!is_known && change.type != Type::kUnknown) {
     options_.log({change.type == Type::kExpired ? LogLevel::kWarn : LogLevel::kInfo,

@@ -255,7 +255,9 @@ TEST(Commands, SayToTheDaemonWhatWasAsked) {
                   "gw-4 was removed from the member list"));
   EXPECT_TRUE(Has(RunSotto({"--target", target, "--yes", "forget", "gw-4", "gw-3", "gw-4"}).out,
                   "gw-4 and gw-3 were removed from the member list"));
-  EXPECT_EQ(RunSotto({"--target", target, "tags", "set", "--temporary", "role=gateway", "zone=a=b"}).exit, 0);
+  EXPECT_EQ(
+      RunSotto({"--target", target, "tags", "set", "--temporary", "role=gateway", "zone=a=b"}).exit,
+      0);
   EXPECT_EQ(RunSotto({"--target", target, "tags", "unset", "zone"}).exit, 0);
   std::vector<std::string> bodies;
   for (const auto& request : daemon.requests()) {
@@ -270,7 +272,8 @@ TEST(Commands, SayToTheDaemonWhatWasAsked) {
   EXPECT_EQ(boost::json::parse(bodies[5]),
             boost::json::parse(R"({"set":{"role":"gateway","zone":"a=b"}})"));
   EXPECT_EQ(boost::json::parse(bodies[6]), boost::json::parse(R"({"unset":["zone"]})"));
-  EXPECT_EQ(boost::json::parse(bodies[7]), boost::json::parse(R"({"unset":["zone"],"persist":true})"));
+  EXPECT_EQ(boost::json::parse(bodies[7]),
+            boost::json::parse(R"({"unset":["zone"],"persist":true})"));
 }
 
 TEST(Commands, AMemberMayBeCalledAsAVerbIs) {

@@ -242,7 +242,8 @@ TEST(LoadConfig, TellsWhatItPassesOverInConfD) {
   EXPECT_EQ(result.config.log.level, LogLevel::kWarn);
   const std::string said = ": this file is ignored because its name does not end in .toml";
   EXPECT_THAT(Lines(result), testing::UnorderedElementsAre(dir.File("conf.d/20-b.toml.txt") + said,
-                                                           dir.File("conf.d/30-c.conf") + said, dir.File("conf.d/35-web.hcl") + said));
+                                                           dir.File("conf.d/30-c.conf") + said,
+                                                           dir.File("conf.d/35-web.hcl") + said));
 }
 
 TEST(LoadConfig, TellsTheFirstOfManyErrorsAndACount) {
