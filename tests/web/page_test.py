@@ -125,6 +125,7 @@ class PageTest(unittest.TestCase):
                  lambda: self.page.run("return document.activeElement.name") == "password")
 
     def test_1_back_does_not_repeat_a_wrong_login(self):
+        self.addCleanup(self.driver.get, "about:blank")
         self.addCleanup(self.driver.delete_all_cookies)
         self.log_in(self.cluster.url, "wrong")
         wait_for("the password has the focus",
