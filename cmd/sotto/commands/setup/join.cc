@@ -80,8 +80,7 @@ void AddJoin(Verb& root) {
       .Text("--token-file", &flags->token_file, "FILE", "Read the token from this file");
   AddHostOptions(verb, flags.get(), "the address that reaches the inviting host");
   verb.Text("--store", &flags->store_url, "URL",
-            "The cluster's database as this host reaches it, such as through a local proxy "
-            "(default: the issuer's URL)")
+            "This host's URL of the cluster's database (default: the issuer's URL)")
       .Switch("--new-ca", &flags->new_ca,
               "Rejoin a cluster with the same name whose CA this host does not know")
       .Switch(
