@@ -196,7 +196,8 @@ class PageTest(unittest.TestCase):
             self.assertIn(done.returncode, (0, 1), f"{command}: {done.stderr}")  # 2: usage error
 
     def test_3_untrusted_text_from_members_is_escaped(self):
-        self.cluster.sotto("tags", "set", f"note={HOSTILE}")
+        self.cluster.sotto("tags", "set", f"note={HOSTILE}",
+                           "--target", f"{self.folder}/gw-2/admin.sock")
         self.cluster.sotto("event", "deploy", HOSTILE)
         for view, selector in (("members", "#members"), ("events", "#events")):
             self.page.go(view)
