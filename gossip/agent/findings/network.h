@@ -117,6 +117,12 @@ inline constexpr auto kNoInboundUdp =
     Case<1>(kAdvertiseUnreachedKind,
             "no UDP packets from other members arrive at this node's advertised address $0, "
             "although TCP connections do. Allow inbound UDP on that port");
+inline constexpr auto kNoInboundUdpBehindNat =
+    Case<2>(kAdvertiseUnreachedKind,
+            "no UDP packets from other members arrive at this node's advertised address $0, "
+            "although TCP connections do. Allow inbound UDP on that port. If NAT forwards it to "
+            "an inner address that has changed, delete the stale conntrack entries on the NAT's "
+            "host with `conntrack -D -p udp --dport $1`");
 inline constexpr auto kInboundUnreliable =
     Case<2>(kAdvertiseUnreachedKind,
             "$0 often cannot reach this node at its advertised address $1, over UDP or TCP. "
@@ -157,6 +163,10 @@ inline constexpr auto kMinorityAfterRestart =
     Case<2>(kMinorityKind,
             "this node sees $0 of the $1 known members as dead. It may be on the smaller side of a "
             "network partition");
+inline constexpr auto kMinorityByRows =
+    Case<2>(kMinorityKind,
+            "this node cannot reach $0 of the $1 running members, which still refresh their "
+            "discovery rows. It is on the smaller side of a network partition");
 
 inline constexpr FindingKind kContactsUnreachedKind = {
     .code = codes::kContactsUnreached, .layer = "network", .scope = kPrivate, .follows = kCutOff};
