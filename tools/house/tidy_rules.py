@@ -17,7 +17,8 @@ CODE = (".h", ".cc", ".proto", ".bzl", ".bazel", ".py", ".sh")
 # Where real time may be read and where a thread may sleep: the shell, the commands, and what tests
 # real daemons. Everything else takes time as a value.
 CLOCKS = ("gossip/base/clock.h", "gossip/network/", "gossip/node", "gossip/agent/",
-          "gossip/server/", "store/", "cmd/", "crypto/", "tools/", "tests/")
+          "gossip/server/", "store/", "cmd/", "crypto/", "tools/", "tests/",
+          "docs/examples/forum/main.cc")
 CLOCKS_NOT = ("tests/gossip/protocol",)
 SLEEPS = ("tools/bench/", "cmd/", "gossip/agent/", "gossip/server/", "store/",
           "tests/gossip/agent/certs/issuer_rounds", "tests/e2e/", "tests/examples/",

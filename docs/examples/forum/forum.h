@@ -12,12 +12,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <sstream>
 #include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "cache.h"
 #include "leader.h"
 #include "shared_map.h"
@@ -57,7 +57,7 @@ class Forum {
       Visits visits;
       for (const sotto::MemberReply& reply : replies) {
         int64_t count = 0;
-        if (reply.payload.ok() && absl::SimpleAtoi(*reply.payload, &count)) {
+        if (reply.payload.ok() && std::istringstream(*reply.payload) >> count) {
           visits.total += count;
         } else {
           visits.missing.push_back(reply.member);
