@@ -27,6 +27,7 @@ Joiner::Joiner(NodeContext& context, ViewPublisher& views, const InternalNodeOpt
     : context_(context),
       views_(views),
       on_join_history_(options.on_join_history),
+      on_synced_event_(options.on_synced_event),
       hint_limits_(options.backs_off_hints) {
   for (const std::string& address : options.join) {
     contacts_.push_back({.address = address, .configured = true});
@@ -135,7 +136,12 @@ void Joiner::OnEventsCompared(const std::vector<StatementRef>& events, bool is_f
   const Protocol& protocol = context_.protocol();
   const bool is_joining =
       !std::exchange(has_compared_events_, true) || !protocol.standing().announced;
-  if (!is_joining && (!is_first_round || has_history_)) return;
+  if (!is_joining && (!is_first_round || has_history_)) {
+    for (const StatementRef& event : events) {
+      if (event && on_synced_event_) on_synced_event_(event->hash);
+    }
+    return;
+  }
   std::vector<UserEvent> history;
   const auto add = [&history](const Statement& statement) {
     const auto* said = std::get_if<SaidEvent>(statement.said.get());

@@ -77,6 +77,7 @@ class Joiner {
   NodeContext& context_;
   ViewPublisher& views_;
   const std::function<void(const std::vector<UserEvent>&)> on_join_history_;
+  const std::function<void(const Hash256&)> on_synced_event_;
   bool has_compared_events_ = false;
   bool has_history_ = false;  // on_join_history_ has got an event
   std::vector<ContactInfo> contacts_;

@@ -42,6 +42,8 @@ struct InternalNodeOptions : NodeOptions {
   // Gets the user events that a member held when this process joined, without their payloads,
   // before they are delivered. Runs at least once at the join, under the node's lock.
   std::function<void(const std::vector<UserEvent>& events)> on_join_history{};
+  // The same for each event that a later sync brings. It may be as old, but is not marked so.
+  std::function<void(const Hash256& id)> on_synced_event{};
 };
 
 class NodeInternals {

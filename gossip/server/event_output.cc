@@ -37,6 +37,7 @@ void EventOutput::LoadHandlers(const Config& config, InternalNodeOptions& node) 
   handlers_.Load(state_dir, /*is_new_host=*/is_first_start && !is_founder,
                  stored.ok() ? stored->boot_number : 0);
   node.on_join_history = std::bind_front(&HandlerRunner::OnJoinHistory, &handlers_);
+  node.on_synced_event = std::bind_front(&HandlerRunner::OnSyncedEvent, &handlers_);
 }
 
 void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view) {

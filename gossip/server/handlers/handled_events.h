@@ -36,6 +36,7 @@ struct HandlerPast {
   // If set, replayed events need one of these triggers too. The handler's others may be newer than
   // an event that a crash has kept out of the record.
   std::optional<std::vector<std::string>> replay_on{};
+  bool has_logged_skip = false;  // not stored
 };
 
 struct StoredHandler {

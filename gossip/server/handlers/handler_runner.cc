@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 #include <boost/json.hpp>
-#include <iterator>
 #include <map>
 #include <optional>
 #include <ranges>
@@ -28,6 +27,8 @@ constexpr char kHandlerIsGone[] = "the handler was removed, or no longer matches
 constexpr char kNoticeTrigger[] = "node_events_missed";
 // The node may refuse an event of the replay, so the wait for them is limited.
 constexpr int kReplayTicks = 2;
+// A slow member can bring old events after the replay of the others.
+constexpr int kLateReplayTicks = 12;
 
 json::string Text(std::string_view text) { return json::string(ValidUtf8(text)); }
 
@@ -138,6 +139,10 @@ HandledEventsFile::Content HandlerRunner::CopyState() const {
 
 void HandlerRunner::Tick() {
   const std::lock_guard lock(mutex_);
+  if (late_replay_ticks_ > 0 && --late_replay_ticks_ == 0) {
+    replayed_.clear();
+    for (Handler& handler : handlers_) handler.past.replay_on.reset();
+  }
   if (replay_ticks_ > 0 && --replay_ticks_ == 0) EndReplay();
   may_announce_loss_ = true;
   AnnounceLoss();
@@ -156,17 +161,24 @@ void HandlerRunner::OnJoinHistory(std::span<const UserEvent> events) {
     ReportLoss(
         "while this node was down, more user events may have been sent than the members keep");
   }
-  if (is_record_complete_) return;
+  if (!MayGetForgottenEvents()) return;
   for (const UserEvent& event : events) {
     replayed_.insert(event.id);
     if (!handled_.HasSeen(event)) awaited_.insert(event.id);
   }
   replay_ticks_ = kReplayTicks;
-  if (awaited_.empty()) EndReplay();
+  // A member without events may have restarted too, so the others get time to answer.
+  if (!events.empty() && awaited_.empty()) EndReplay();
+}
+
+void HandlerRunner::OnSyncedEvent(const Hash256& id) {
+  const std::lock_guard lock(mutex_);
+  if (MayGetForgottenEvents()) replayed_.insert(id);
 }
 
 void HandlerRunner::EndReplay() {
-  is_record_complete_ = true;
+  if (std::exchange(is_record_complete_, true)) return;
+  late_replay_ticks_ = kLateReplayTicks;
   if (!std::exchange(has_unstored_triggers_, false)) return;
   file_.MarkChanged();
   file_.FlushSoon();
@@ -207,6 +219,15 @@ void HandlerRunner::LogDropped(const HandlerConfig& handler, size_t count,
         {{"program", handler.run.front()}, {"events", absl::StrCat(count)}, {"reason", reason}}});
 }
 
+void HandlerRunner::LogSkipped(const HandlerConfig& handler, const UserEvent& event) const {
+  if (!log_) return;
+  log_({LogLevel::kWarn,
+        "handler_replay_skipped",
+        {{"program", handler.run.front()},
+         {"name", event.name},
+         {"reason", "a trigger that is new since a crash or a failed start skips replayed events"}}});
+}
+
 // ---- the handlers -------------------------------------------------------------------------------
 
 std::vector<HandlerConfig> HandlerRunner::Configs() const {
@@ -221,7 +242,7 @@ HandlerRunner::Handler HandlerRunner::MakeHandler(HandlerConfig config) {
                                                   &queued_bytes_, log_),
                   {}};
   handler.worker->HoldUserEvents(holds_user_events_);
-  if (!is_record_complete_) handler.past.replay_on.emplace();
+  if (MayGetForgottenEvents()) handler.past.replay_on.emplace();
   return handler;
 }
 
@@ -243,14 +264,6 @@ void HandlerRunner::Replace(std::vector<HandlerConfig> handlers) {
     const HandlerConfig& next = handlers[*successors[i]];
     if (next == before[i]) continue;
     handled_.Close(before[i].on, next.on);
-    auto& replay_on = handlers_[*successors[i]].past.replay_on;
-    if (replay_on && is_record_complete_) {
-      // The record has all events that are older than the added triggers.
-      std::ranges::copy_if(next.on, std::back_inserter(*replay_on),
-                           [&](const std::string& trigger) {
-                             return !std::ranges::contains(before[i].on, trigger);
-                           });
-    }
     LogDropped(before[i], worker.Change(next, ++workers_made_), kHandlerIsGone);
   }
   for (size_t i = 0; i < handlers.size(); ++i) {
@@ -366,6 +379,7 @@ bool HandlerRunner::OnUserEvent(const UserEvent& event) {
     } else if (is_replayed && past.replay_on && !HasTriggerFor(*past.replay_on, what)) {
       // Once the trigger is stored, only the record keeps the next process from running the event.
       if (is_record_complete_) file_.MarkChanged();
+      if (!std::exchange(past.has_logged_skip, true)) LogSkipped(config, event);
       continue;
     }
     if (job == nullptr) job = MakeUserEventJob(handled_.Take(event, is_old));

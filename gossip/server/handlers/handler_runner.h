@@ -82,8 +82,9 @@ class HandlerRunner {
   void Load(const std::string& state_dir, bool is_new_host, uint32_t boot_number);
   // Stores changes in the background, and retries a failed write. Call it every few seconds.
   void Tick();
-  // As InternalNodeOptions::on_join_history.
+  // As InternalNodeOptions::on_join_history and on_synced_event.
   void OnJoinHistory(std::span<const UserEvent> events);
+  void OnSyncedEvent(const Hash256& id);
 
   // `what` is the event's word as the log has it, "member_died"; `member` is the row it is about,
   // null where there is none.
@@ -124,10 +125,12 @@ class HandlerRunner {
   bool ShortenQueues(size_t bytes_max);
   void ReportLoss(std::string detail);
   void AnnounceLoss();
+  bool MayGetForgottenEvents() const { return !is_record_complete_ || late_replay_ticks_ > 0; }
   void EndReplay();
 
   HandledEventsFile::Content CopyState() const;
   void LogDropped(const HandlerConfig& handler, size_t count, const char* reason) const;
+  void LogSkipped(const HandlerConfig& handler, const UserEvent& event) const;
 
   const HandlerIdentity identity_;
   const LogSink log_;
@@ -142,9 +145,10 @@ class HandlerRunner {
   // False from a crash until the end of the replay: handled_ may lack events that had arrived.
   bool is_record_complete_ = true;
   bool has_unstored_triggers_ = false;
-  std::set<Hash256> replayed_;  // the members held these when this process joined
-  std::set<Hash256> awaited_;   // those of them that handled_ lacks
+  std::set<Hash256> replayed_;  // syncs have brought these since a crash
+  std::set<Hash256> awaited_;   // those from the join that handled_ lacks
   int replay_ticks_ = 0;        // until the replay counts as ended
+  int late_replay_ticks_ = 0;   // from then until new triggers run replayed events too
   bool has_missed_while_down_ = false;
   // A burst of losses is announced once for each tick.
   std::optional<Event> unannounced_loss_;

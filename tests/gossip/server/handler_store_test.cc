@@ -452,13 +452,45 @@ TEST_F(HandlerStoreTest, AfterACrashOnlyStoredTriggersRunReplayedEvents) {
   EXPECT_EQ(RunsOf("new"), "3 4 ");
 }
 
-TEST_F(HandlerStoreTest, ATriggerThatIsAddedAfterTheReplayRunsADelayedEvent) {
+TEST_F(HandlerStoreTest, AMinuteAfterTheReplayNewTriggersRunADelayedEvent) {
   Restart({Recorder("h", {"user_event:other"})});
   Crash();
-  Restart({Recorder("h", {"user_event:other"})});
+  Restart({Recorder("h", {"user_event:other"}), Recorder("new")});
   Replay(Kept(1, 1));
-  runner_->Replace({Recorder("h", {"user_event:other", "user_event:deploy"})});
+  runner_->Replace({Recorder("h", {"user_event:other", "user_event:deploy"}), Recorder("new")});
+  for (int tick = 0; tick < 12; ++tick) runner_->Tick();
   runner_->OnUserEvent(Kept(2, 2)[0]);  // its sender has restarted since
+  EXPECT_EQ(RunsOf("h"), "2 ");
+  EXPECT_EQ(RunsOf("new"), "2 ");
+}
+
+TEST_F(HandlerStoreTest, AfterACrashANewHandlerSkipsTheEventsOfSlowMembersAndLogsItOnce) {
+  Restart({Recorder("old")});
+  Crash();
+  Restart({Recorder("old"), Recorder("new")});
+  runner_->OnJoinHistory({});
+  for (size_t i = 1; i <= 2; ++i) {
+    runner_->OnJoinHistory(Kept(i, i));
+    runner_->OnUserEvent(Live(i));
+  }
+  runner_->OnSyncedEvent(Live(3).id);
+  for (size_t i = 3; i <= 4; ++i) runner_->OnUserEvent(Live(i));
+  EXPECT_EQ(RunsOf("old"), "1 2 3 4 ");
+  EXPECT_EQ(RunsOf("new"), "4 ");
+  EXPECT_EQ(Log(), "handler_replay_skipped\n");
+}
+
+TEST_F(HandlerStoreTest, OnlyTimeEndsAnEmptyReplay) {
+  Restart({});
+  Crash();
+  for (size_t start = 1; start <= 2; ++start) {
+    Restart({Recorder("h")});
+    runner_->OnJoinHistory({});
+  }
+  runner_->OnUserEvent(Kept(1, 1)[0]);
+  for (int tick = 0; tick < 2; ++tick) runner_->Tick();
+  Restart({Recorder("h")});
+  Replay(Kept(1, 2));
   EXPECT_EQ(RunsOf("h"), "2 ");
 }
 
