@@ -88,6 +88,16 @@ bool HasTriggerFor(const std::vector<std::string>& triggers, std::string_view wh
       triggers, [what](const std::string& trigger) { return TriggerMatches(trigger, what); });
 }
 
+void HandlerPast::Take(uint64_t number, bool is_live) {
+  newest = std::max(newest, number);
+  if (is_live) {
+    floor = number;
+    above_floor.clear();
+  } else {
+    above_floor.insert(number);
+  }
+}
+
 // ---- the file -----------------------------------------------------------------------------------
 
 // 0.9.0 stores one line "ID SENDER" for each event that it has started. After a rollback, it keeps

@@ -32,7 +32,14 @@ bool HasTriggerFor(const std::vector<std::string>& triggers, std::string_view wh
 
 // Which past events a handler may run for. It passes to the handler's successor.
 struct HandlerPast {
+  // With `history`, it runs no event twice, and no old one after a live one or a restart.
+  bool Excludes(uint64_t number) const { return number <= floor || above_floor.contains(number); }
+  void Take(uint64_t number, bool is_live);
+
   uint64_t newest = 0;  // the highest arrival number that it has taken
+  // These two are not stored. A replay is not in the order of arrival, so it leaves the floor.
+  uint64_t floor = 0;
+  std::set<uint64_t> above_floor{};
   // If set, replayed events need one of these triggers too. The handler's others may be newer than
   // an event that a crash has kept out of the record.
   std::optional<std::vector<std::string>> replay_on{};

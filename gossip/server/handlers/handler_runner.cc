@@ -107,7 +107,7 @@ bool HandlerRunner::Restore(const StoredHandlers& stored) {
         old.config.on != next.on || old.config.run != next.run || old.past.replay_on.has_value();
     if (successors[i]) {
       auto& [worker, past] = handlers_[*successors[i]];
-      past.newest = old.past.newest;
+      past.floor = past.newest = old.past.newest;
       if (!is_record_complete_) past.replay_on = old.past.replay_on.value_or(old.config.on);
       for (const auto& event : old.events) {
         const HandlerJobRef job = MakeUserEventJob(event);
@@ -372,8 +372,7 @@ bool HandlerRunner::OnUserEvent(const UserEvent& event) {
     if (!worker->Wants(what)) continue;
     const HandlerConfig& config = worker->config();
     if (config.history) {
-      // It runs no event twice, and no old one after a newer one.
-      if (number <= past.newest || handled_.IsClosed(number, config.on)) continue;
+      if (past.Excludes(number) || handled_.IsClosed(number, config.on)) continue;
     } else if (is_old) {
       continue;
     } else if (is_replayed && past.replay_on && !HasTriggerFor(*past.replay_on, what)) {
@@ -383,7 +382,7 @@ bool HandlerRunner::OnUserEvent(const UserEvent& event) {
       continue;
     }
     if (job == nullptr) job = MakeUserEventJob(handled_.Take(event, is_old));
-    past.newest = number;
+    past.Take(number, /*is_live=*/!is_old && !is_replayed);
     has_dropped |= !worker->Offer(job);
   }
   if (job != nullptr) {

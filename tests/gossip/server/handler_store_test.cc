@@ -554,6 +554,17 @@ TEST_F(HandlerStoreTest, HistoryRunsNoOldEventAfterANewerOne) {
   EXPECT_EQ(RunsOf("h"), "2 ");
 }
 
+TEST_F(HandlerStoreTest, HistoryRunsAWholeReplayOnceWhateverTheOrderOfArrival) {
+  Restart({});
+  runner_->OnUserEvent(Live(3));
+  runner_->OnUserEvent(Live(2));
+  for (int start = 0; start < 2; ++start) {
+    Restart({WithHistory("h")});
+    for (int i = 0; i < 2; ++i) Replay(Kept(1, 3));
+    EXPECT_EQ(RunsOf("h"), "1 2 3 ");
+  }
+}
+
 TEST_F(HandlerStoreTest, TheFirstJoinIsRememberedUntilAndAfterItHappens) {
   Restart({Recorder("h")}, /*is_new_host=*/true);
   Restart({Recorder("h")});
