@@ -132,16 +132,17 @@ absl::Status StateDirectory::AppendLine(StateFile file, std::string_view line) c
   if (!out.ok()) return errno == ENOENT ? Write(file, body) : FailedTo("open", path);
   const std::string text = WithChecksum(InfoOf(file).header, body);
   const off_t size = lseek(out.get(), 0, SEEK_END);
+  // Other files need the space on a full disk, and a retry adds the line again.
+  const auto undo = [&](absl::Status status) {
+    std::ignore = ftruncate(out.get(), size);
+    return status;
+  };
   for (std::string_view rest = text; !rest.empty();) {
     const ssize_t written = write(out.get(), rest.data(), rest.size());
-    if (written < 0 && errno != EINTR) {
-      absl::Status status = FailedTo("write", path);
-      std::ignore = ftruncate(out.get(), size);  // other files need the space on a full disk
-      return status;
-    }
+    if (written < 0 && errno != EINTR) return undo(FailedTo("write", path));
     if (written > 0) rest.remove_prefix(static_cast<size_t>(written));
   }
-  return fdatasync(out.get()) == 0 ? absl::OkStatus() : FailedTo("flush", path);
+  return fdatasync(out.get()) == 0 ? absl::OkStatus() : undo(FailedTo("flush", path));
 }
 
 absl::Status StateDirectory::Write(StateFile file, std::string_view body) const {
