@@ -25,9 +25,13 @@ void EncodeHandler(const StoredHandler& handler, handled::Handler* stored) {
   for (const std::string& trigger : handler.config.on) stored->add_on(trigger);
   for (const std::string& word : handler.config.run) stored->add_run(word);
   uint64_t number = 0;
-  for (const auto& event : handler.events) {
-    stored->add_steps(static_cast<int64_t>(event->number - number));
-    number = event->number;
+  const auto follows = [](const auto& a, const auto& b) { return a->number + 1 == b->number; };
+  for (const auto run : handler.events | std::views::chunk_by(follows)) {
+    stored->add_steps(static_cast<int64_t>(run.front()->number - number));
+    const int64_t more = std::ranges::ssize(run) - 1;
+    if (more > 1) stored->add_steps(0);
+    if (more > 0) stored->add_steps(more);
+    number = run.back()->number;
   }
   stored->set_notice(handler.notice);
   stored->set_newest(handler.past.newest);
@@ -47,12 +51,17 @@ StoredHandler DecodeIdentity(const Stored& stored) {
 StoredHandler DecodeHandler(const handled::Handler& stored, const QueuedEvents& payloads) {
   StoredHandler handler = DecodeIdentity(stored);
   uint64_t number = 0;
-  for (const int64_t step : stored.steps()) {
-    number += static_cast<uint64_t>(step);
-    if (const auto event = payloads.find(number); event != payloads.end()) {
+  for (int i = 0; i < stored.steps_size(); ++i) {
+    const bool is_run = stored.steps(i) == 0 && i + 1 < stored.steps_size();
+    if (is_run) ++i;
+    const auto step = static_cast<uint64_t>(stored.steps(i));
+    const uint64_t first = number + (is_run ? 1 : step);
+    number += step;
+    handler.lost += is_run ? step : 1;
+    auto event = payloads.lower_bound(first);
+    for (; event != payloads.end() && event->first <= number; ++event) {
       handler.events.push_back(event->second);
-    } else {
-      ++handler.lost;
+      --handler.lost;
     }
   }
   handler.notice = stored.notice();

@@ -414,6 +414,26 @@ TEST(HandledEvents, ABusySenderDoesNotDisplaceTheEventsOfOthers) {
   EXPECT_TRUE(after.HasSeen(Live(kLast)));
 }
 
+TEST(HandledEvents, ConsecutiveEventsOfAQueueTakeNoRoomInTheRecord) {
+  QueuedEvents payloads;
+  StoredHandlers before{.list = {StoredHandler{}}}, after;
+  before.list[0].config.run = {"/bin/true"};
+  auto& events = before.list[0].events;
+  for (const auto& [first, last] : {std::pair{10u, 9000u}, {1u, 2u}, {4u, 6u}, {9002u, 9002u}}) {
+    for (uint64_t number = first; number <= last; ++number) {
+      events.push_back(payloads[number] = std::make_shared<QueuedEvent>());
+      events.back()->number = number;
+    }
+  }
+  const std::string body = HandledEvents().Encode(before);
+  EXPECT_LT(body.size(), 100u);
+  std::erase(events, payloads.extract(500).mapped());
+  HandledEvents::Decode(body, payloads, &after);
+  ASSERT_EQ(after.list.size(), 1u);
+  EXPECT_TRUE(after.list[0].events == events);
+  EXPECT_EQ(after.list[0].lost, 1u);
+}
+
 // ---- old events ---------------------------------------------------------------------------------
 
 TEST_F(HandlerStoreTest, ANewHandlerOrTriggerRunsOnlyForLaterArrivals) {
