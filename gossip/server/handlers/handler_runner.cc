@@ -23,7 +23,6 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr char kHandlerIsGone[] = "the handler was removed, or no longer matches these events";
 constexpr char kNoticeTrigger[] = "node_events_missed";
 // The node may refuse an event of the replay, so the wait for them is limited.
 constexpr int kReplayTicks = 2;
@@ -116,8 +115,8 @@ bool HandlerRunner::Restore(const StoredHandlers& stored) {
       if (!old.notice.empty() && worker->Wants(kNoticeTrigger))
         worker->Offer(MakeNotice(old.notice));
     }
-    LogDropped(old.config, dropped, kHandlerIsGone);
-    LogDropped(old.config, old.lost, "their payloads are missing from handled-events.queue");
+    LogDroppedEvents(log_, old.config, dropped, kHandlerIsGone);
+    LogDroppedEvents(log_, old.config, old.lost, "their payloads are missing from handled-events.queue");
     has_dropped |= dropped + old.lost > 0;
   }
   return has_dropped;
@@ -211,14 +210,6 @@ bool HandlerRunner::ShortenQueues(size_t bytes_max) {
   return has_dropped;
 }
 
-void HandlerRunner::LogDropped(const HandlerConfig& handler, size_t count,
-                               const char* reason) const {
-  if (count == 0 || !log_) return;
-  log_({LogLevel::kWarn,
-        "handler_events_dropped",
-        {{"program", handler.run.front()}, {"events", absl::StrCat(count)}, {"reason", reason}}});
-}
-
 void HandlerRunner::LogSkipped(const HandlerConfig& handler, const UserEvent& event) const {
   if (!log_) return;
   log_({LogLevel::kWarn,
@@ -257,14 +248,14 @@ void HandlerRunner::Replace(std::vector<HandlerConfig> handlers) {
     if (!successors[i]) {
       worker.Stop();
       handled_.Close(before[i].on, {});
-      LogDropped(before[i], worker.Change({}, 0), kHandlerIsGone);  // frees its bytes at once
+      LogDroppedEvents(log_, before[i], worker.Change({}, 0), kHandlerIsGone);  // frees its bytes at once
       continue;
     }
     handlers_[*successors[i]] = old[i];
     const HandlerConfig& next = handlers[*successors[i]];
     if (next == before[i]) continue;
     handled_.Close(before[i].on, next.on);
-    LogDropped(before[i], worker.Change(next, ++workers_made_), kHandlerIsGone);
+    LogDroppedEvents(log_, before[i], worker.Change(next, ++workers_made_), kHandlerIsGone);
   }
   for (size_t i = 0; i < handlers.size(); ++i) {
     if (handlers_[i].worker == nullptr) handlers_[i] = MakeHandler(std::move(handlers[i]));

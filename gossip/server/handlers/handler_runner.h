@@ -129,7 +129,6 @@ class HandlerRunner {
   void EndReplay();
 
   HandledEventsFile::Content CopyState() const;
-  void LogDropped(const HandlerConfig& handler, size_t count, const char* reason) const;
   void LogSkipped(const HandlerConfig& handler, const UserEvent& event) const;
 
   const HandlerIdentity identity_;

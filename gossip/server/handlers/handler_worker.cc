@@ -30,6 +30,14 @@ HandlerVariables VariablesOfJob(const HandlerJob& job) {
 
 }  // namespace
 
+void LogDroppedEvents(const LogSink& log, const HandlerConfig& handler, size_t count,
+                      const char* reason) {
+  if (count == 0 || !log) return;
+  log({LogLevel::kWarn,
+       "handler_events_dropped",
+       {{"program", handler.run.front()}, {"events", absl::StrCat(count)}, {"reason", reason}}});
+}
+
 HandlerWorker::HandlerWorker(HandlerConfig config, uint64_t number, HandledEventsFile* file,
                              std::atomic<size_t>* all_bytes, LogSink log)
     : file_(file), log_(std::move(log)), setup_(MakeSetup(std::move(config))), queue_(all_bytes) {
@@ -174,12 +182,18 @@ void HandlerWorker::TakeNext() {
 // The write precedes the run, because the handler may restart sottod or the host.
 bool HandlerWorker::Commit() {
   file_->Await(change_);
+  size_t dropped = 0;
   {
     const std::lock_guard lock(mutex_);
     if (!stopping_ && !holds_user_events_ && running_ == setup_) return true;
     // A stop or a reload began during the write, and would terminate the run at once.
-    if (Wants(job_->what)) queue_.Push(job_, /*is_first=*/true);
+    if (Wants(job_->what)) {
+      queue_.Push(job_, /*is_first=*/true);
+    } else if (job_->user_event) {
+      dropped = 1;
+    }
   }
+  LogDroppedEvents(log_, running_->config, dropped, kHandlerIsGone);
   file_->Await(file_->MarkChanged());
   return false;
 }

@@ -26,6 +26,13 @@
 
 namespace sotto {
 
+inline constexpr char kHandlerIsGone[] =
+    "the handler was removed, or no longer matches these events";
+
+// Logs that `count` queued user events will not run, unless it is 0.
+void LogDroppedEvents(const LogSink& log, const HandlerConfig& handler, size_t count,
+                      const char* reason);
+
 class HandlerWorker {
  public:
   // `file` and `all_bytes` (handler_queue.h) must outlive the worker. The worker has `file` store

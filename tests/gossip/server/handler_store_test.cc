@@ -23,6 +23,7 @@
 #include "gossip/server/handlers/handled_events.pb.h"
 #include "gossip/server/handlers/handled_events_file.h"
 #include "gossip/server/handlers/handler_runner.h"
+#include "gossip/server/handlers/handler_worker.h"
 #include "store/files/state_directory.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
@@ -206,6 +207,27 @@ TEST_F(HandlerStoreTest, TheQueueOfARemovedHandlerIsDroppedAndLogged) {
   EXPECT_EQ(RunsOf("stays"), "1 ");
   EXPECT_EQ(RunsOf("goes"), "");
   EXPECT_EQ(reports_, 0);
+}
+
+TEST_F(HandlerStoreTest, AnEventThatAReloadDropsDuringItsWriteIsLogged) {
+  std::atomic<size_t> bytes = 0;
+  std::atomic<int> logged = 0;
+  HandlerWorker* reloaded = nullptr;
+  HandledEventsFile file(
+      [&] {
+        EXPECT_EQ(reloaded->Change({}, 0), 0u) << "the event has left the queue";
+        return HandledEventsFile::Content{};
+      },
+      nullptr);
+  HandledEventsFile::Content content;
+  file.Open(state_, &content);
+  HandlerWorker worker(Recorder("h"), 1, &file, &bytes, [&](const LogRecord& record) {
+    if (record.event == "handler_events_dropped") ++logged;
+  });
+  reloaded = &worker;
+  worker.Offer(std::make_shared<HandlerJob>(
+      HandlerJob{.what = "user_event:deploy", .user_event = std::make_shared<QueuedEvent>()}));
+  EXPECT_TRUE(Eventually([&] { return logged == 1; }, kWait));
 }
 
 TEST_F(HandlerStoreTest, EachPayloadIsWrittenOnceAndNeverIntoTheRecord) {
