@@ -29,7 +29,7 @@ class EventFeed {
     std::function<void(std::shared_ptr<const NodeView>)> on_view;
     std::function<void(const Event&, const NodeView&)> on_event;
     std::function<void(const UserEvent&)> on_user_event;  // may be null
-    std::function<void(const ReceivedQuery&)> on_query;   // null: queries get an empty answer
+    std::function<void(const ReceivedQuery&)> on_query;   // null: queries count as unhandled
     LogSink log;
     // The application's first Watch gets the user events that arrive before it.
     bool keeps_events_for_watch = false;
