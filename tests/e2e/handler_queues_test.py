@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Which user events the handlers of real daemons run across reloads, restarts and joins.
 
-  tests/e2e/handler_queues_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/handler_queues_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod} and strace
 """
 
 import os
@@ -211,6 +211,27 @@ class FirstJoin(HandlerCase):
                  {"contacts": [f"{host.address}:{host.port}"]})
         self.await_arrival(1, "old")
         self.assert_runs("plain", ["own"])
+
+
+class FailingDisk(HandlerCase):
+    def test_a_payload_whose_flush_fails_does_not_stay_in_the_file(self):
+        self.cluster.init(0, start=False)
+        self.configure(0, self.handler("slow"), self.handler("quick"))
+        (self.folder / "slow.hold").touch()
+        queue = self.cluster.home(0) / "state/handled-events.queue"
+        self.cluster.spawn(self.cluster.name(0), [
+            "strace", "-D", "-f", "-o", os.devnull, "-P", str(queue), "-e", "trace=fdatasync",
+            "-e", "inject=fdatasync:error=EIO", *self.cluster.argv(0)])
+        wait_for("n1 answers", lambda: self.cluster.alive(0), details=self.cluster.log_tails)
+        sizes = []
+        for payload in ("v1", "v2", "v3"):
+            self.send(payload)
+            self.await_run("quick", payload)
+            sizes.append(queue.stat().st_size if queue.exists() else 0)
+        wait_for("a flush fails", lambda: "handled_events_not_written" in self.cluster.log(0))
+        wait_for("only v2 is stored", lambda: queue.stat().st_size == sizes[1])
+        (self.folder / "slow.hold").unlink()
+        self.assert_runs("slow", ["v1", "v2", "v3"])
 
 
 class Scripts(HandlerCase):
