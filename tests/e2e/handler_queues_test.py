@@ -175,6 +175,15 @@ class FirstJoin(HandlerCase):
         self.await_arrival(1, "old")
         self.assert_runs("plain", [])
 
+    def test_a_damaged_record_runs_no_old_event(self):
+        self.join_after_an_event(self.handler("plain"))
+        self.cluster.stop_for_restart(1)
+        (self.cluster.home(1) / "state/handled-events").write_text("")
+        self.cluster.start(1)
+        wait_for("n2 skips the replay", lambda: "handler_replay_skipped" in self.cluster.log(1))
+        self.assert_runs("plain", [])
+        self.assertIn("node_events_missed", self.cluster.log(1))
+
     def test_a_host_that_was_reset_is_new(self):
         self.join_after_an_event(self.handler("plain"))
         self.assert_runs("plain", [])

@@ -73,11 +73,11 @@ void HandlerRunner::Load(const std::string& state_dir, bool is_new_host, uint32_
   boot_number_ = boot_number;
   handled_ = std::move(content.events);
   if (found != Found::kIntact && is_new_host) handled_.ExpectJoin();
-  // Without stored triggers, all count as configured before.
-  is_record_complete_ =
-      !stored.has_triggers || (stored.stopped_boot != 0 && stored.stopped_boot + 1 == boot_number);
-  const bool has_dropped = Restore(stored);
   const bool has_lost_record = found == Found::kLost && boot_number > 1;
+  const bool has_stopped = stored.stopped_boot != 0 && stored.stopped_boot + 1 == boot_number;
+  // If a backup or an earlier release has stored no triggers, all count as configured before.
+  is_record_complete_ = stored.has_triggers ? has_stopped : !has_lost_record;
+  const bool has_dropped = Restore(stored);
   if (has_lost_record || std::ranges::any_of(stored.list, &StoredHandler::lost)) {
     ReportLoss("queued user events may be lost, because a state file was damaged or incomplete");
   }
@@ -216,7 +216,7 @@ void HandlerRunner::LogSkipped(const HandlerConfig& handler, const UserEvent& ev
         "handler_replay_skipped",
         {{"program", handler.run.front()},
          {"name", event.name},
-         {"reason", "a trigger that is new since a crash or a failed start skips replayed events"}}});
+         {"reason", "the trigger was not stored, and the host may have seen the event before"}}});
 }
 
 // ---- the handlers -------------------------------------------------------------------------------
