@@ -257,6 +257,7 @@ class Scripts(HandlerCase):
                                      with_stderr=True)
         for fault in faults:
             self.assertIn(fault, " ".join(checked.split()))
+        self.assertNotIn("warning default:", checked)
         self.cluster.start(0)
         self.send_paced("deploy", "v1")
         for fault, command in zip(faults, (["status"], ["services", "local"])):

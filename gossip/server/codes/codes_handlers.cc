@@ -24,8 +24,8 @@ constexpr CodeInfo kHandlersPages[] = {
      "Make the handler print less, or print a path or URL that leads to the full result."},
     {"HANDLER_QUEUE_FULL", "A handler's queue is full, so events were dropped.",
      "Events arrive faster than the handler processes them.",
-     "Make the handler faster. Alternatively, set batch = true in its [[handler]] section, or "
-     "raise or remove its queue setting."},
+     "Make the handler faster. Alternatively, raise or remove the queue setting in its [[handler]] "
+     "section. For member events, batch = true helps too."},
     {"HANDLER_STOPPED", "A handler was terminated before it finished.",
      "The node shut down, or a reload changed or removed the handler.",
      "No action is needed if the shutdown or reload was intended."},

@@ -121,7 +121,7 @@ class Checker {
     if (options_.is_start) {
       for (ConfigFinding& finding : services) finding.level = FindingLevel::kWarning;
     }
-    AddAll(std::move(services));
+    findings_.append_range(services);
     CheckKek();
   }
 

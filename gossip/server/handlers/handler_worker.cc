@@ -65,8 +65,8 @@ bool HandlerWorker::Offer(const HandlerJobRef& job, bool ignore_limit) {
     return false;
   }
   if (!ignore_limit && !queue_.HasRoomFor(*job, config().queue)) {
-    CountDrop(lock, absl::StrCat(config().queue.value_or(HandlerQueue::kUnstoredMax),
-                                 " events are queued, which is the handler's limit"));
+    CountDrop(lock, absl::StrCat("the queue has reached the handler's limit of ",
+                                 config().queue.value_or(HandlerQueue::kUnstoredMax)));
     return false;
   }
   queue_.Push(job);

@@ -77,7 +77,7 @@ class Asking {
         codes::kQueryUnanswered,
         expected == 0
             ? "no member matches --node and --tag for the query \"" + name + "\""
-            : "none of " + Plural(expected, "member") + " answered the query \"" + name + "\"",
+            : "no member answered the query \"" + name + "\" (" + std::to_string(expected) + " asked)",
         {}};
     if (unhandled > 0) {
       complaint.Add("state", "Nothing handles this query on " + Plural(unhandled, "member") + ".");
