@@ -116,7 +116,8 @@ bool HandlerRunner::Restore(const StoredHandlers& stored) {
         worker->Offer(MakeNotice(old.notice));
     }
     LogDroppedEvents(log_, old.config, dropped, kHandlerIsGone);
-    LogDroppedEvents(log_, old.config, old.lost, "their payloads are missing from handled-events.queue");
+    LogDroppedEvents(log_, old.config, old.lost,
+                     "their payloads are missing from handled-events.queue");
     has_dropped |= dropped + old.lost > 0;
   }
   return has_dropped;
@@ -248,7 +249,8 @@ void HandlerRunner::Replace(std::vector<HandlerConfig> handlers) {
     if (!successors[i]) {
       worker.Stop();
       handled_.Close(before[i].on, {});
-      LogDroppedEvents(log_, before[i], worker.Change({}, 0), kHandlerIsGone);  // frees its bytes at once
+      LogDroppedEvents(log_, before[i], worker.Change({}, 0),
+                       kHandlerIsGone);  // frees its bytes at once
       continue;
     }
     handlers_[*successors[i]] = old[i];

@@ -72,13 +72,13 @@ class Asking {
     PrintSummary(data, expected, answered);
     if (answered == expected && expected > 0) return kExitOk;
     if (answered > 0) return kExitPartial;
-    Complaint complaint{
-        kExitDeadline,
-        codes::kQueryUnanswered,
-        expected == 0
-            ? "no member matches --node and --tag for the query \"" + name + "\""
-            : "no member answered the query \"" + name + "\" (" + std::to_string(expected) + " asked)",
-        {}};
+    Complaint complaint{kExitDeadline,
+                        codes::kQueryUnanswered,
+                        expected == 0
+                            ? "no member matches --node and --tag for the query \"" + name + "\""
+                            : "no member answered the query \"" + name + "\" (" +
+                                  std::to_string(expected) + " asked)",
+                        {}};
     if (unhandled > 0) {
       complaint.Add("state", "Nothing handles this query on " + Plural(unhandled, "member") + ".");
       complaint.Add("do", "Check the query's name, or add a handler for \"query:" + name + "\".");
