@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 #include <boost/json.hpp>
-#include <iterator>
 #include <map>
 #include <optional>
 #include <ranges>
@@ -24,10 +23,11 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr char kHandlerIsGone[] = "the handler was removed, or no longer matches these events";
 constexpr char kNoticeTrigger[] = "node_events_missed";
 // The node may refuse an event of the replay, so the wait for them is limited.
 constexpr int kReplayTicks = 2;
+// A slow member can bring old events after the replay of the others.
+constexpr int kLateReplayTicks = 12;
 
 json::string Text(std::string_view text) { return json::string(ValidUtf8(text)); }
 
@@ -73,11 +73,11 @@ void HandlerRunner::Load(const std::string& state_dir, bool is_new_host, uint32_
   boot_number_ = boot_number;
   handled_ = std::move(content.events);
   if (found != Found::kIntact && is_new_host) handled_.ExpectJoin();
-  // Without stored triggers, all count as configured before.
-  is_record_complete_ =
-      !stored.has_triggers || (stored.stopped_boot != 0 && stored.stopped_boot + 1 == boot_number);
-  const bool has_dropped = Restore(stored);
   const bool has_lost_record = found == Found::kLost && boot_number > 1;
+  const bool has_stopped = stored.stopped_boot != 0 && stored.stopped_boot + 1 == boot_number;
+  // If a backup or an earlier release has stored no triggers, all count as configured before.
+  is_record_complete_ = stored.has_triggers ? has_stopped : !has_lost_record;
+  const bool has_dropped = Restore(stored);
   if (has_lost_record || std::ranges::any_of(stored.list, &StoredHandler::lost)) {
     ReportLoss("queued user events may be lost, because a state file was damaged or incomplete");
   }
@@ -106,7 +106,7 @@ bool HandlerRunner::Restore(const StoredHandlers& stored) {
         old.config.on != next.on || old.config.run != next.run || old.past.replay_on.has_value();
     if (successors[i]) {
       auto& [worker, past] = handlers_[*successors[i]];
-      past.newest = old.past.newest;
+      past.floor = past.newest = old.past.newest;
       if (!is_record_complete_) past.replay_on = old.past.replay_on.value_or(old.config.on);
       for (const auto& event : old.events) {
         const HandlerJobRef job = MakeUserEventJob(event);
@@ -115,8 +115,9 @@ bool HandlerRunner::Restore(const StoredHandlers& stored) {
       if (!old.notice.empty() && worker->Wants(kNoticeTrigger))
         worker->Offer(MakeNotice(old.notice));
     }
-    LogDropped(old.config, dropped, kHandlerIsGone);
-    LogDropped(old.config, old.lost, "their payloads are missing from handled-events.queue");
+    LogDroppedEvents(log_, old.config, dropped, kHandlerIsGone);
+    LogDroppedEvents(log_, old.config, old.lost,
+                     "their payloads are missing from handled-events.queue");
     has_dropped |= dropped + old.lost > 0;
   }
   return has_dropped;
@@ -138,6 +139,10 @@ HandledEventsFile::Content HandlerRunner::CopyState() const {
 
 void HandlerRunner::Tick() {
   const std::lock_guard lock(mutex_);
+  if (late_replay_ticks_ > 0 && --late_replay_ticks_ == 0) {
+    replayed_.clear();
+    for (Handler& handler : handlers_) handler.past.replay_on.reset();
+  }
   if (replay_ticks_ > 0 && --replay_ticks_ == 0) EndReplay();
   may_announce_loss_ = true;
   AnnounceLoss();
@@ -156,17 +161,24 @@ void HandlerRunner::OnJoinHistory(std::span<const UserEvent> events) {
     ReportLoss(
         "while this node was down, more user events may have been sent than the members keep");
   }
-  if (is_record_complete_) return;
+  if (!MayGetForgottenEvents()) return;
   for (const UserEvent& event : events) {
     replayed_.insert(event.id);
     if (!handled_.HasSeen(event)) awaited_.insert(event.id);
   }
   replay_ticks_ = kReplayTicks;
-  if (awaited_.empty()) EndReplay();
+  // A member without events may have restarted too, so the others get time to answer.
+  if (!events.empty() && awaited_.empty()) EndReplay();
+}
+
+void HandlerRunner::OnSyncedEvent(const Hash256& id) {
+  const std::lock_guard lock(mutex_);
+  if (MayGetForgottenEvents()) replayed_.insert(id);
 }
 
 void HandlerRunner::EndReplay() {
-  is_record_complete_ = true;
+  if (std::exchange(is_record_complete_, true)) return;
+  late_replay_ticks_ = kLateReplayTicks;
   if (!std::exchange(has_unstored_triggers_, false)) return;
   file_.MarkChanged();
   file_.FlushSoon();
@@ -199,12 +211,13 @@ bool HandlerRunner::ShortenQueues(size_t bytes_max) {
   return has_dropped;
 }
 
-void HandlerRunner::LogDropped(const HandlerConfig& handler, size_t count,
-                               const char* reason) const {
-  if (count == 0 || !log_) return;
+void HandlerRunner::LogSkipped(const HandlerConfig& handler, const UserEvent& event) const {
+  if (!log_) return;
   log_({LogLevel::kWarn,
-        "handler_events_dropped",
-        {{"program", handler.run.front()}, {"events", absl::StrCat(count)}, {"reason", reason}}});
+        "handler_replay_skipped",
+        {{"program", handler.run.front()},
+         {"name", event.name},
+         {"reason", "the trigger was not stored, and the host may have seen the event before"}}});
 }
 
 // ---- the handlers -------------------------------------------------------------------------------
@@ -221,7 +234,7 @@ HandlerRunner::Handler HandlerRunner::MakeHandler(HandlerConfig config) {
                                                   &queued_bytes_, log_),
                   {}};
   handler.worker->HoldUserEvents(holds_user_events_);
-  if (!is_record_complete_) handler.past.replay_on.emplace();
+  if (MayGetForgottenEvents()) handler.past.replay_on.emplace();
   return handler;
 }
 
@@ -236,22 +249,15 @@ void HandlerRunner::Replace(std::vector<HandlerConfig> handlers) {
     if (!successors[i]) {
       worker.Stop();
       handled_.Close(before[i].on, {});
-      LogDropped(before[i], worker.Change({}, 0), kHandlerIsGone);  // frees its bytes at once
+      LogDroppedEvents(log_, before[i], worker.Change({}, 0),
+                       kHandlerIsGone);  // frees its bytes at once
       continue;
     }
     handlers_[*successors[i]] = old[i];
     const HandlerConfig& next = handlers[*successors[i]];
     if (next == before[i]) continue;
     handled_.Close(before[i].on, next.on);
-    auto& replay_on = handlers_[*successors[i]].past.replay_on;
-    if (replay_on && is_record_complete_) {
-      // The record has all events that are older than the added triggers.
-      std::ranges::copy_if(next.on, std::back_inserter(*replay_on),
-                           [&](const std::string& trigger) {
-                             return !std::ranges::contains(before[i].on, trigger);
-                           });
-    }
-    LogDropped(before[i], worker.Change(next, ++workers_made_), kHandlerIsGone);
+    LogDroppedEvents(log_, before[i], worker.Change(next, ++workers_made_), kHandlerIsGone);
   }
   for (size_t i = 0; i < handlers.size(); ++i) {
     if (handlers_[i].worker == nullptr) handlers_[i] = MakeHandler(std::move(handlers[i]));
@@ -359,17 +365,17 @@ bool HandlerRunner::OnUserEvent(const UserEvent& event) {
     if (!worker->Wants(what)) continue;
     const HandlerConfig& config = worker->config();
     if (config.history) {
-      // It runs no event twice, and no old one after a newer one.
-      if (number <= past.newest || handled_.IsClosed(number, config.on)) continue;
+      if (past.Excludes(number) || handled_.IsClosed(number, config.on)) continue;
     } else if (is_old) {
       continue;
     } else if (is_replayed && past.replay_on && !HasTriggerFor(*past.replay_on, what)) {
       // Once the trigger is stored, only the record keeps the next process from running the event.
       if (is_record_complete_) file_.MarkChanged();
+      if (!std::exchange(past.has_logged_skip, true)) LogSkipped(config, event);
       continue;
     }
     if (job == nullptr) job = MakeUserEventJob(handled_.Take(event, is_old));
-    past.newest = number;
+    past.Take(number, /*is_live=*/!is_old && !is_replayed);
     has_dropped |= !worker->Offer(job);
   }
   if (job != nullptr) {

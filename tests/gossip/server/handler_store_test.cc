@@ -23,6 +23,7 @@
 #include "gossip/server/handlers/handled_events.pb.h"
 #include "gossip/server/handlers/handled_events_file.h"
 #include "gossip/server/handlers/handler_runner.h"
+#include "gossip/server/handlers/handler_worker.h"
 #include "store/files/state_directory.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
@@ -206,6 +207,27 @@ TEST_F(HandlerStoreTest, TheQueueOfARemovedHandlerIsDroppedAndLogged) {
   EXPECT_EQ(RunsOf("stays"), "1 ");
   EXPECT_EQ(RunsOf("goes"), "");
   EXPECT_EQ(reports_, 0);
+}
+
+TEST_F(HandlerStoreTest, AnEventThatAReloadDropsDuringItsWriteIsLogged) {
+  std::atomic<size_t> bytes = 0;
+  std::atomic<int> logged = 0;
+  HandlerWorker* reloaded = nullptr;
+  HandledEventsFile file(
+      [&] {
+        EXPECT_EQ(reloaded->Change({}, 0), 0u) << "the event has left the queue";
+        return HandledEventsFile::Content{};
+      },
+      nullptr);
+  HandledEventsFile::Content content;
+  file.Open(state_, &content);
+  HandlerWorker worker(Recorder("h"), 1, &file, &bytes, [&](const LogRecord& record) {
+    if (record.event == "handler_events_dropped") ++logged;
+  });
+  reloaded = &worker;
+  worker.Offer(std::make_shared<HandlerJob>(
+      HandlerJob{.what = "user_event:deploy", .user_event = std::make_shared<QueuedEvent>()}));
+  EXPECT_TRUE(Eventually([&] { return logged == 1; }, kWait));
 }
 
 TEST_F(HandlerStoreTest, EachPayloadIsWrittenOnceAndNeverIntoTheRecord) {
@@ -414,6 +436,26 @@ TEST(HandledEvents, ABusySenderDoesNotDisplaceTheEventsOfOthers) {
   EXPECT_TRUE(after.HasSeen(Live(kLast)));
 }
 
+TEST(HandledEvents, ConsecutiveEventsOfAQueueTakeNoRoomInTheRecord) {
+  QueuedEvents payloads;
+  StoredHandlers before{.list = {StoredHandler{}}}, after;
+  before.list[0].config.run = {"/bin/true"};
+  auto& events = before.list[0].events;
+  for (const auto& [first, last] : {std::pair{10u, 9000u}, {1u, 2u}, {4u, 6u}, {9002u, 9002u}}) {
+    for (uint64_t number = first; number <= last; ++number) {
+      events.push_back(payloads[number] = std::make_shared<QueuedEvent>());
+      events.back()->number = number;
+    }
+  }
+  const std::string body = HandledEvents().Encode(before);
+  EXPECT_LT(body.size(), 100u);
+  std::erase(events, payloads.extract(500).mapped());
+  HandledEvents::Decode(body, payloads, &after);
+  ASSERT_EQ(after.list.size(), 1u);
+  EXPECT_TRUE(after.list[0].events == events);
+  EXPECT_EQ(after.list[0].lost, 1u);
+}
+
 // ---- old events ---------------------------------------------------------------------------------
 
 TEST_F(HandlerStoreTest, ANewHandlerOrTriggerRunsOnlyForLaterArrivals) {
@@ -452,13 +494,45 @@ TEST_F(HandlerStoreTest, AfterACrashOnlyStoredTriggersRunReplayedEvents) {
   EXPECT_EQ(RunsOf("new"), "3 4 ");
 }
 
-TEST_F(HandlerStoreTest, ATriggerThatIsAddedAfterTheReplayRunsADelayedEvent) {
+TEST_F(HandlerStoreTest, AMinuteAfterTheReplayNewTriggersRunADelayedEvent) {
   Restart({Recorder("h", {"user_event:other"})});
   Crash();
-  Restart({Recorder("h", {"user_event:other"})});
+  Restart({Recorder("h", {"user_event:other"}), Recorder("new")});
   Replay(Kept(1, 1));
-  runner_->Replace({Recorder("h", {"user_event:other", "user_event:deploy"})});
+  runner_->Replace({Recorder("h", {"user_event:other", "user_event:deploy"}), Recorder("new")});
+  for (int tick = 0; tick < 12; ++tick) runner_->Tick();
   runner_->OnUserEvent(Kept(2, 2)[0]);  // its sender has restarted since
+  EXPECT_EQ(RunsOf("h"), "2 ");
+  EXPECT_EQ(RunsOf("new"), "2 ");
+}
+
+TEST_F(HandlerStoreTest, AfterACrashANewHandlerSkipsTheEventsOfSlowMembersAndLogsItOnce) {
+  Restart({Recorder("old")});
+  Crash();
+  Restart({Recorder("old"), Recorder("new")});
+  runner_->OnJoinHistory({});
+  for (size_t i = 1; i <= 2; ++i) {
+    runner_->OnJoinHistory(Kept(i, i));
+    runner_->OnUserEvent(Live(i));
+  }
+  runner_->OnSyncedEvent(Live(3).id);
+  for (size_t i = 3; i <= 4; ++i) runner_->OnUserEvent(Live(i));
+  EXPECT_EQ(RunsOf("old"), "1 2 3 4 ");
+  EXPECT_EQ(RunsOf("new"), "4 ");
+  EXPECT_EQ(Log(), "handler_replay_skipped\n");
+}
+
+TEST_F(HandlerStoreTest, OnlyTimeEndsAnEmptyReplay) {
+  Restart({});
+  Crash();
+  for (size_t start = 1; start <= 2; ++start) {
+    Restart({Recorder("h")});
+    runner_->OnJoinHistory({});
+  }
+  runner_->OnUserEvent(Kept(1, 1)[0]);
+  for (int tick = 0; tick < 2; ++tick) runner_->Tick();
+  Restart({Recorder("h")});
+  Replay(Kept(1, 2));
   EXPECT_EQ(RunsOf("h"), "2 ");
 }
 
@@ -520,6 +594,17 @@ TEST_F(HandlerStoreTest, HistoryRunsNoOldEventAfterANewerOne) {
   Restart({WithHistory("h")});
   Replay(Kept(1, 2));
   EXPECT_EQ(RunsOf("h"), "2 ");
+}
+
+TEST_F(HandlerStoreTest, HistoryRunsAWholeReplayOnceWhateverTheOrderOfArrival) {
+  Restart({});
+  runner_->OnUserEvent(Live(3));
+  runner_->OnUserEvent(Live(2));
+  for (int start = 0; start < 2; ++start) {
+    Restart({WithHistory("h")});
+    for (int i = 0; i < 2; ++i) Replay(Kept(1, 3));
+    EXPECT_EQ(RunsOf("h"), "1 2 3 ");
+  }
 }
 
 TEST_F(HandlerStoreTest, TheFirstJoinIsRememberedUntilAndAfterItHappens) {
