@@ -32,7 +32,9 @@ DECLARE
 BEGIN
   -- Find the role that the node acts as, and the schemas that it searches.
   SET LOCAL search_path = pg_catalog;
-  node_role := coalesce(nullif({role_setting}, 'none'), login_role);
+  node_role := coalesce((SELECT r.rolname FROM pg_roles r WHERE r.rolname = {role_setting}
+    AND pg_has_role(login_role, r.oid, CASE WHEN current_setting('server_version_num')::int
+      < 160000 THEN 'MEMBER' ELSE 'SET' END)), login_role);
   role_path := {path_setting};
   IF role_path IS NULL THEN
     -- Use the server's default, but not the administrator's own setting.
@@ -51,13 +53,15 @@ BEGIN
       WHERE c.relname = 'systems' AND n.nspname = ANY (schemas)
       ORDER BY array_position(schemas, n.nspname) LIMIT 1) THEN
     RAISE 'The URL names the schema %, but % uses %. First run: %', url_schema, login_role,
-      schemas[1], format('ALTER ROLE %I IN DATABASE %I SET search_path = %I, %s;', login_role,
-      current_database(), url_schema, role_path);
+      schemas[1], concat(CASE WHEN NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = url_schema)
+        THEN format('CREATE SCHEMA %I AUTHORIZATION %I; ', url_schema, node_role) END,
+        format('ALTER ROLE %I IN DATABASE %I SET search_path = %I, %s;', login_role,
+          current_database(), url_schema, role_path));
   END IF;
   SELECT string_agg(view_sql, '; ') INTO reason FROM ({twins}) listed WHERE used IS NULL;
   IF reason IS NOT NULL THEN
     RAISE 'sotto creates no second table beside one whose name differs only in letter case. '
-      'Have the table''s owner run: %;', reason;
+      'Its other NOT NULL columns need defaults. Have the table''s owner run: %;', reason;
   END IF;
 
   -- Create the tables that none of these schemas has, and grant the privileges.
@@ -68,12 +72,15 @@ BEGIN
       WHERE c.relname = wanted.relname AND n.nspname = ANY (schemas)
       ORDER BY array_position(schemas, n.nspname) LIMIT 1;
     IF home IS NULL THEN
+      -- Systems skips only the node's own schemas: an application's table could hide it later.
       SELECT nspname INTO home FROM pg_namespace WHERE nspname = ANY (schemas)
-        AND has_schema_privilege(oid, 'USAGE') AND has_schema_privilege(oid, 'CREATE')
+        AND (has_schema_privilege(oid, 'USAGE') AND has_schema_privilege(oid, 'CREATE')
+          OR wanted.relname = 'systems' AND pg_get_userbyid(nspowner) <> node_role)
         AND (url_schema IS NULL OR wanted.relname <> 'systems' OR nspname = url_schema)
         ORDER BY array_position(schemas, nspname) LIMIT 1;
-      IF home IS NULL THEN
-        home := schemas[1];
+      home := coalesce(home, schemas[1]);
+      IF NOT (has_schema_privilege(home::text, 'USAGE')
+          AND has_schema_privilege(home::text, 'CREATE')) THEN
         RAISE '% may not create tables in the schema %. Have its owner % run this SQL.',
           current_user, home, {schema_owner};
       END IF;

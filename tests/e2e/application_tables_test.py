@@ -361,6 +361,24 @@ class PostgresTest(ServerCase):
         self.add_quoted("ClusterDiscovery", DISCOVERY)
         self.check_twins_are_refused('"Systems"', '"ClusterDiscovery"')
 
+    def test_the_schema_sql_skips_only_the_nodes_own_schema(self):
+        self.sql("CREATE ROLE deployer LOGIN; ALTER DATABASE app OWNER TO deployer;"
+                 "CREATE SCHEMA chat AUTHORIZATION app")
+        self.set_path("chat, public")
+        script = f"\\connect app deployer\n{self.schema_sql()}"
+        self.assertRaisesRegex(Failure, "schema chat. Have its owner app", self.sql, script)
+        self.sql("ALTER SCHEMA chat OWNER TO sotto")
+        self.sql(script)
+        self.assertEqual(self.tables(), ["public"])
+
+    def test_the_schema_sql_advises_creating_the_schema_in_the_url(self):
+        self.url += "&schema=chat"
+        with self.assertRaisesRegex(Failure, "First run: CREATE SCHEMA chat") as refusal:
+            self.sql(self.schema_sql())
+        self.sql(re.search("First run: (CREATE SCHEMA chat.*;)", str(refusal.exception))[1])
+        self.sql(self.schema_sql())
+        self.assertEqual(self.tables(), ["chat"])
+
     def test_a_quoted_discovery_table_stops_only_a_role_that_would_create_another(self):
         self.add_application("public")
         self.sql("DROP TABLE ClusterDiscovery")
