@@ -439,7 +439,8 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self._is_sending = False  # the thread will look at the queue again, and nothing has failed
         self._watches: dict[str, _Watch] = {}  # by topic; "" stands for all
         self._has_dropped = False
-        self._taken = self._finished = self._taken_at_error = 0.0  # counts of messages
+        self._taken = self._finished = 0.0  # counts of messages
+        self._lost_alone = 0.0  # the number of the last error's message, if it had only one
         self._error: SottoError | None = None  # for the next flush
         self._unlogged: SottoError | None = None  # for the next publish()
         self._changed = self._conditions.setdefault(os.getpid(), threading.Condition())
@@ -464,24 +465,29 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                     self._start()
                 self._changed.wait_for(
                     lambda: self._room >= 0 or not self._queue or self._is_closed)
+        taken = self._taken
         self._queue.append(message)
         if is_new_topic or not self._is_sending:
-            self._start_sending(self._topic if topic in (None, self._topic) else "")
+            self._start_sending(self._topic if topic in (None, self._topic) else "", taken)
 
-    def _start_sending(self, watched_topic: str) -> None:
+    def _start_sending(self, watched_topic: str, taken: float) -> None:
+        """`taken` is the count from before the caller queued its message."""
         with self._changed:
             self._check_open()
             self._watch(watched_topic)
             self._is_sending = bool(self._queue) and not self._lacks_watch()
             self._changed.notify_all()
-            earlier, self._unlogged = self._unlogged, None
+            unlogged, self._unlogged = [self._unlogged], None
             own, for_flush = None, self._error
             if self._is_at_limit():  # nobody would report the loss of a queued message
                 queued = self._taken + len(self._queue)
                 self._changed.wait_for(lambda: self._finished >= queued or not self._is_at_limit())
-                if self._taken_at_error >= queued and self._unlogged:
-                    own, self._unlogged, self._error = self._unlogged, None, for_flush
-        if earlier:  # without the lock, because a log handler may publish
+                if self._lost_alone == queued == taken + 1 and self._unlogged:
+                    own, self._error = self._unlogged, for_flush
+                else:  # the error may be about another thread's message
+                    unlogged.append(self._unlogged)
+                self._unlogged = None
+        for earlier in filter(None, unlogged):  # unlocked, because a log handler may publish
             logging.getLogger("sotto_client").warning("earlier messages may be lost: %s", earlier)
         if own:
             raise own
@@ -586,10 +592,10 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                         for watch in self._watches.values():
                             watch.cut()  # the gap must not wait for the publisher's end
                         self._keep_watches_open()
-                        if is_down := error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
-                            self._take()  # sottod hangs or stays down, so drop the whole queue
-                        self._taken_at_error = self._taken
-                        if is_down:
+                        self._lost_alone = self._taken if len(messages) == 1 else 0
+                        if error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
+                            if self._take():  # sottod hangs or stays down, so drop the whole queue
+                                self._lost_alone = 0
                             break
 
     def _await_work(self, changed: threading.Condition, pid: int) -> None:
