@@ -158,9 +158,14 @@ absl::StatusOr<TagsOutcome> NodeBackend::ChangeTags(const std::vector<Tag>& set,
                                                     const std::vector<std::string>& unset,
                                                     bool persist) {
   std::lock_guard change(change_mutex_);
-  SOTTO_RETURN_IF_ERROR(tags_.CheckUnset(unset));
   const std::vector<Tag> before = OperatorTags();
   const std::vector<Tag> stored_before = stored_tags_.TagsAtStart();
+  // A stored tag can be removed even if a temporary change has already uncovered the program's.
+  std::vector<std::string> checked = unset;
+  std::erase_if(checked, [&](const std::string& key) {
+    return persist && std::ranges::contains(stored_before, key, &Tag::key);
+  });
+  SOTTO_RETURN_IF_ERROR(tags_.CheckUnset(checked));
   const std::vector<Tag> tags = WithTagChanges(before, set, unset);
   // ApplyTags reports invalid tags.
   if (persist && AreValidTags(tags_.AllWith(tags))) {
