@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 #include "store/sql/sql_internal.h"
@@ -105,6 +106,10 @@ absl::Status AddSystemsRow(SqlTransaction& transaction, std::string_view name,
                            std::string_view value) {
   const absl::StatusOr<SqlResult> added =
       transaction.Run("INSERT INTO Systems (Name, Value) VALUES (?, ?)", {name, value});
+  if (ErrorCode(added.status()) == codes::kSchemaNotAllowed) {
+    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kSchemaNotAllowed,
+        absl::StrCat(added.status().message(), ". sotto sets only Name and Value. Give the table's other NOT NULL columns defaults, or insert the row ", std::string(name), " yourself"));
+  }
   if (ErrorCode(added.status()) != codes::kDbDuplicate) return added.status();
   const std::string text(name);
   // A row of that very name is another writer's, who was quicker: begin again, and find it.

@@ -125,7 +125,9 @@ absl::Status CheckNoTwinTables(SqlTransaction& transaction) {
       absl::StrCat(transaction.where(), ": sotto creates no second table beside ",
                    absl::StrJoin(names, " and "),
                    ", whose name differs only in letter case. Have the table's owner run `",
-                   absl::StrJoin(views, "; "), ";`"));
+                   absl::StrJoin(views, "; "),
+                   ";`. Give the table's other NOT NULL columns defaults. For Systems, you can "
+                   "instead insert the key row first"));
 }
 
 }  // namespace sotto

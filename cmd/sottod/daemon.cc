@@ -28,6 +28,7 @@
 #include "gossip/agent/agent_admin.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/groups/member_rule_option.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
@@ -327,6 +328,8 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded,
     const auto stored = NodeState::Read(node.state_dir, node.cluster, node.name);
     const DaemonExit code = ExitCodeOf(status, stored.ok() && stored->boot_number > 0);
     record.fields.emplace_back("exit", absl::StrCat(static_cast<int>(code)));
+    // Without a hint, the log adds the general advice for the code.
+    if (HasOwnAdvice(status)) record.fields.emplace_back("hint", "Follow the message's advice.");
     log->Write(record);
     log->Finish();
     return code;

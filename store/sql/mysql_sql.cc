@@ -95,6 +95,7 @@ constexpr ErrorRow kErrors[] = {
     {absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed, {3159}},
     {absl::StatusCode::kUnavailable, codes::kDbTooManyClients, {1040, 1203, 1226, 1637}},
     {absl::StatusCode::kInvalidArgument, codes::kKeyTooLong, {1406}},
+    {absl::StatusCode::kFailedPrecondition, codes::kSchemaNotAllowed, {1364, 1423}},  // no default
 };
 
 // The errno in "Can't connect to server on 'db' (111)"; 0 if there is none.

@@ -66,6 +66,7 @@ constexpr PostgresError kStates[] = {
     {"42P07", absl::StatusCode::kAlreadyExists, codes::kDbDuplicate},
     {"42710", absl::StatusCode::kAlreadyExists,
      codes::kDbDuplicate},  // a table's type, made at once
+    {"23502", absl::StatusCode::kFailedPrecondition, codes::kSchemaNotAllowed},  // NOT NULL
     {"23505", absl::StatusCode::kAlreadyExists, codes::kDbDuplicate},
     {"25006", absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
     {"0A000", absl::StatusCode::kPermissionDenied,

@@ -102,6 +102,16 @@ class ServerCase(unittest.TestCase):
         self.assertNotIn(self.key, self.sql(f"SELECT * FROM {systems}"))
         self.assertEqual(self.doctor("r1")["level"], "ok")
 
+    def check_a_column_needs_a_default(self):
+        for text in ("CREATE VIEW", "or insert the row"):
+            refusal = self.cluster.execute(*self.replica_command("r1"))
+            self.assertEqual(refusal.returncode, 78, refusal.stderr)
+            self.assertIn(text, refusal.stderr)
+            self.assertIn("NOT NULL columns defaults", refusal.stderr)
+            self.assertNotRegex(refusal.stderr, "dmesg|store schema")
+            if text == "CREATE VIEW":
+                self.follow_advice(refusal.stderr.replace('\\"', '"'))
+
     def check_doctor_repairs_twins(self):
         self.sql(self.schema_sql())
         self.init()
@@ -361,6 +371,10 @@ class PostgresTest(ServerCase):
         self.add_quoted("ClusterDiscovery", DISCOVERY)
         self.check_twins_are_refused('"Systems"', '"ClusterDiscovery"')
 
+    def test_a_column_without_a_default_is_explained(self):
+        self.add_quoted("Systems", "(Id INTEGER NOT NULL, Name TEXT, Value TEXT)")
+        self.check_a_column_needs_a_default()
+
     def test_the_schema_sql_skips_only_the_nodes_own_schema(self):
         self.sql("CREATE ROLE deployer LOGIN; ALTER DATABASE app OWNER TO deployer;"
                  "CREATE SCHEMA chat AUTHORIZATION app")
@@ -519,6 +533,11 @@ class MariadbTest(ServerCase):
         self.assertEqual(self.sql("SHOW TABLES IN copy"), "")
         self.cluster.start("a")
         self.expect_follows("Systems")
+
+    def test_a_column_without_a_default_is_explained(self):
+        self.sql("GRANT ALL ON app.* TO sotto; CREATE TABLE systems "
+                 "(Id INTEGER NOT NULL, Name VARCHAR(64), Value VARCHAR(1024))")
+        self.check_a_column_needs_a_default()
 
     def test_tables_in_lower_case_get_no_twins(self):
         self.sql(f"GRANT ALL ON app.* TO sotto; CREATE TABLE clusterdiscovery {DISCOVERY}")
