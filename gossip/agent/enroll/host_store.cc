@@ -15,6 +15,7 @@
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
+#include "store/cluster_key.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
@@ -110,6 +111,17 @@ bool DeleteDefaultStore(const AgentConfig& config) {
   return true;
 }
 
+bool HasKeyRow(const std::shared_ptr<Database>& database, const std::string& cluster) {
+  const std::string shared(kClusterKeyRow);
+  for (const std::string& row : {shared + ":" + cluster, shared}) {
+    absl::StatusOr<std::string> value = SystemsTable(database).Get(row);
+    if (!value.ok()) continue;
+    WipeText(&*value);
+    return true;
+  }
+  return false;
+}
+
 bool IsKeyWithheld(const AgentConfig& config, const Joined& joined) {
   return !joined.bundle.withheld.empty() && IsServerStore(config);
 }
@@ -151,7 +163,7 @@ absl::Status CheckClusterUsesStore(const AgentConfig& config, const Joined& offe
   if (ErrorCode(rows.status()) != codes::kDbTableMissing) SOTTO_RETURN_IF_ERROR(rows.status());
   // A cluster whose role may create no table runs with Systems alone.
   if (!rows.ok() && CheckStore(*database, /*create=*/false).ok() &&
-      IsNotAllowed(CheckMayCreateTables(*database))) {
+      HasKeyRow(database, offer.cluster) && IsNotAllowed(CheckMayCreateTables(*database))) {
     return absl::OkStatus();
   }
   return WithLine(

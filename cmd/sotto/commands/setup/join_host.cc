@@ -5,6 +5,7 @@
 #include <boost/json/object.hpp>
 #include <chrono>
 #include <csignal>
+#include <cstdio>
 #include <ostream>
 #include <thread>
 #include <utility>
@@ -169,6 +170,10 @@ absl::Status CheckOffer(const HostPlace& place, const JoinHostFlags& flags,
                         const FirstConfig& first, const StorePassword& password, Joined offer) {
   WipeJoinBundle(&offer);
   SOTTO_RETURN_IF_ERROR(CheckWantedCluster(flags.cluster, offer));
+  // A refusal must leave no copy of the password. A successful join installs it again.
+  const absl::Cleanup remove_copy = [&password, existed = FileExists(password.path())] {
+    if (!existed) std::remove(password.path().c_str());
+  };
   if (!flags.store_url.empty()) {
     offer.bundle.store_url = flags.store_url;
     SOTTO_RETURN_IF_ERROR(password.Install());
