@@ -47,6 +47,12 @@ std::optional<uid_t> OwnerOfClosedConfig(const std::string& path) {
   return VisibleOwner(FolderOf(path) + "/state");
 }
 
+bool IsBesideConfig(const std::string& state_dir, const std::string& config_path) {
+  std::error_code error;
+  return !config_path.empty() &&
+         std::filesystem::equivalent(state_dir, FolderOf(config_path) + "/state", error);
+}
+
 }  // namespace
 
 std::string WrongUserText(const std::string& config_path, const ConfigResult& loaded) {
@@ -55,6 +61,10 @@ std::string WrongUserText(const std::string& config_path, const ConfigResult& lo
                                          ? std::nullopt
                                          : OwnerOfClosedConfig(config_path);
   if (!owner || *owner == geteuid()) return "";
+  // Root also owns a new volume and restored files. The start's checks say how to hand them over.
+  if (*owner == 0 && loaded.ok() && !IsBesideConfig(loaded.config.node.state_dir, config_path)) {
+    return "";
+  }
   const std::optional<UserAccount> account = FindAccount(*owner);
   // runuser needs an account.
   const std::string command =

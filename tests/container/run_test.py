@@ -195,6 +195,7 @@ class RunTest(unittest.TestCase):
         self.wait_for_cluster("a", "a", "b")
         code, text = self.sotto(self.node("a"), "reset", "--yes", "--yes-last-issuer")
         self.assertEqual(code, 0, text)
+        self.assertNotIn("have the recovery file", text)
 
     def test_sottod_as_pid_1_reaps_orphans_but_not_its_checks(self) -> None:
         skip_without_root()
@@ -224,6 +225,30 @@ class RunTest(unittest.TestCase):
             self.assertRegex(done.stderr, "^error .* user nobody.*\n.*runuser -u nobody")
             self.assertNotRegex(done.stderr, "chown|install -d")
         self.assertEqual(sorted(self.directory.rglob("*")), files)
+
+    def test_sottod_does_not_take_roots_volume_for_a_node(self) -> None:
+        skip_without_root()
+        self.cluster.init("a", start=False)
+        self.directory.chmod(0o755)
+        for path in self.directory.rglob("*"):
+            shutil.chown(path, "nobody")
+        volume = Path(self.enterContext(temporary_directory()))
+        volume.chmod(0o755)
+        (volume / "lost+found").mkdir()
+        sottod = shutil.copy(self.cluster.programs.sottod, volume)
+        done = self.cluster.execute(
+            ["setpriv", "--reuid", "nobody", "env", f"SOTTO_NODE__STATE_DIR={volume}", sottod,
+             "--config", self.cluster.config("a")])
+        self.assertRegex(done.stderr, "chown|install -d")
+        self.assertNotIn("runuser -u root", done.stderr)
+
+    def test_a_tag_that_cannot_be_stored_needs_the_command_again(self) -> None:
+        self.cluster.init("a")
+        blocker = self.cluster.home("a") / "state/tags"
+        blocker.unlink(missing_ok=True)
+        blocker.mkdir()
+        with self.assertRaisesRegex(Exception, "(?s)would undo that: .*same command again"):
+            self.cluster.run("a", "tags", "set", "role=web")
 
     def test_a_reset_that_cannot_finish_keeps_the_ca_key(self) -> None:
         skip_without_root()

@@ -120,12 +120,12 @@ absl::Status LastIssuerNeedsConsent() {
   return WithLine(status, "do", "To continue anyway, add --yes-last-issuer.");
 }
 
-std::string IssuerWarning(CaLoss loss) {
+std::string IssuerWarning(const Host& host, CaLoss loss) {
   return std::string(loss == CaLoss::kPossible ? "This host may be" : "This host is") +
          " the last issuer, and the reset deletes its CA key. Without an issuer, no host can join "
          "and no certificate is renewed. To keep the cluster, first make another member an issuer "
-         "with `sotto issuer add`, "
-         "or make sure that you have the recovery file.";
+         "with `sotto issuer add`" +
+         (LacksRecoveryFile(host) ? "." : ", or make sure that you have the recovery file.");
 }
 
 // The exit of PID 1 kills this command before it deletes a file. The node then keeps its identity,
@@ -247,7 +247,7 @@ absl::StatusOr<int> RunReset(Context& context, const ResetFlags& flags) {
       LacksRecoveryFile(host)) {
     return context.Fail(LastIssuerNeedsConsent());
   }
-  if (loss != CaLoss::kNone) context.err() << "warning: " << IssuerWarning(loss) << '\n';
+  if (loss != CaLoss::kNone) context.err() << "warning: " << IssuerWarning(host, loss) << '\n';
   if (EndsWithDaemon(host)) {
     context.err() << "warning: sottod is PID 1, so the container will end before any file is "
                      "deleted. To finish the reset, run this command again in a one-off container "

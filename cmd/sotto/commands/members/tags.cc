@@ -52,7 +52,7 @@ absl::StatusOr<int> ChangeTags(Context& context, api::TagsRequest body, const Ta
   const auto stored = client.Call(api::kPostTags, body);
   if (!stored.ok()) {
     Complaint complaint = ComplaintOf(WithContext(
-        stored.status(), "the tags are changed, but a restart would undo that until it is stored"));
+        stored.status(), "the tags are changed, but a restart would undo that"));
     complaint.exit = kExitTryAgain;
     return context.Fail(complaint.Add("do", "Fix the cause, then run the same command again."));
   }
