@@ -160,10 +160,12 @@ absl::StatusOr<TagsOutcome> NodeBackend::ChangeTags(const std::vector<Tag>& set,
   std::lock_guard change(change_mutex_);
   const std::vector<Tag> before = OperatorTags();
   const std::vector<Tag> stored_before = stored_tags_.TagsAtStart();
-  // A stored tag can be removed even if a temporary change has already uncovered the program's.
+  // `sotto tags unset` applies a change and then stores it. By then, the program's tag shows again.
+  const std::vector<Tag> earlier = std::exchange(tags_before_last_change_, before);
   std::vector<std::string> checked = unset;
   std::erase_if(checked, [&](const std::string& key) {
-    return persist && std::ranges::contains(stored_before, key, &Tag::key);
+    return std::ranges::contains(stored_before, key, &Tag::key) ||
+           (persist && std::ranges::contains(earlier, key, &Tag::key));
   });
   SOTTO_RETURN_IF_ERROR(tags_.CheckUnset(checked));
   const std::vector<Tag> tags = WithTagChanges(before, set, unset);

@@ -88,7 +88,8 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   const std::function<void()> on_left_;
   const std::vector<HostView::Address> interfaces_ = LookAtThisHost().addresses;  // as started
 
-  std::mutex change_mutex_;  // one change at a time; guards the reloader
+  std::mutex change_mutex_;                   // one change at a time; guards the reloader
+  std::vector<Tag> tags_before_last_change_;  // the operator's; under change_mutex_
   Reloader reloader_;
   StoredTags& stored_tags_;
   MergedTags& tags_;

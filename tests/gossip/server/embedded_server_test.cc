@@ -141,9 +141,11 @@ TEST_F(EmbeddedServer, TheProgramAndTheOperatorKeepTheirTags) {
   EXPECT_EQ(Tags(), "build=1 rack=7 zone=b");
 
   // `sotto tags unset` sends these two requests.
-  Command("/v1/tags", R"({"set":{"build":"2"},"persist":true})");
-  Command("/v1/tags", R"({"unset":["build"]})");
-  Command("/v1/tags", R"({"unset":["build"],"persist":true})");
+  for (const char* set : {R"({"set":{"build":"2"},"persist":true})", R"({"set":{"build":"2"}})"}) {
+    Command("/v1/tags", set);
+    Command("/v1/tags", R"({"unset":["build"]})");
+    Command("/v1/tags", R"({"unset":["build"],"persist":true})");
+  }
   EXPECT_THAT(Post("/v1/tags", R"({"unset":["build"],"persist":true})").body,
               HasSubstr("TAGS_INVALID"));
   SOTTO_ASSERT_OK(Start());
