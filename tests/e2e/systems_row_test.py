@@ -129,12 +129,10 @@ class SystemsRowTest(unittest.TestCase):
     def test_the_schedule_runs_once_every_host_is_the_sole_reader(self):
         self.write("Version")
         cluster = self.cluster("edge")
-        for name in ("a", "b"):
-            cluster.place(name, cluster.host(name))
-            cluster.host(name).settings["store.url"] = self.url
-        cluster.create_all(with_key=False)
-        for name in ("a", "b"):
-            cluster.start(name)
+        cluster.init("a", "--store", self.url)
+        cluster.join("b", cluster.invite("a"), start=False)
+        cluster.host("b").settings["store.url"] = self.url
+        cluster.start("b")
 
         def set_sole_reader(name):
             cluster.stop_for_restart(name)

@@ -3,7 +3,7 @@
 #ifndef SOTTO_DOCS_EXAMPLES_FORUM_CACHE_H_
 #define SOTTO_DOCS_EXAMPLES_FORUM_CACHE_H_
 
-#include <sotto/cluster.h>
+#include <sotto/agent.h>
 
 #include <chrono>
 #include <functional>

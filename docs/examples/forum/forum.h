@@ -5,7 +5,7 @@
 #ifndef SOTTO_DOCS_EXAMPLES_FORUM_FORUM_H_
 #define SOTTO_DOCS_EXAMPLES_FORUM_FORUM_H_
 
-#include <sotto/cluster.h>
+#include <sotto/agent.h>
 
 #include <atomic>
 #include <chrono>

@@ -20,7 +20,7 @@ constexpr CodeInfo kMessagesPages[] = {
     {"CALL_INVALID", "The name, the handler or the timeout of a call is invalid.",
      "A name has 1 to 128 letters, digits or the characters .:/_- and starts with a letter or "
      "digit. A node has one handler for a name. A timeout is at most 10 minutes.",
-     "Correct the argument that the message names."},
+     "Choose a valid name, serve it only once, and keep the timeout within the limit."},
     {"DATAGRAM_RATE_LIMITED", "This node has exceeded its datagram rate limit for one member.",
      "The application sends more than 256 datagrams per second to that member.",
      "Retry after a delay, combine small datagrams, or use Node::Send."},
@@ -61,8 +61,8 @@ constexpr CodeInfo kMessagesPages[] = {
      "Look for callback_threw in the receiver's log, and at its metric "
      "sotto_callback_exceptions_total."},
     {"MESSAGE_REFUSED", "The member does not accept direct messages, or does not serve this call.",
-     "The member uses neither on_message nor WatchMessages, or has no handler for the call's name. "
-     "sottod takes neither messages nor calls.",
+     "The member uses neither on_message nor WatchMessages. sottod uses neither. For a call, the "
+     "member has no handler for the name.",
      "Send the message to a node whose application receives messages. Retry if that application "
      "has just started."},
     {"MESSAGE_TIMEOUT", "The receiver did not acknowledge the message in time.",
