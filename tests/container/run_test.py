@@ -209,6 +209,11 @@ class RunTest(unittest.TestCase):
         self.wait_for("no child is left", lambda: not self.children(daemon))
         self.assertNotIn("service_failing", self.log("a"))
 
+    def copy_sottod(self, folder: Path) -> str:
+        # Another case's child could inherit a descriptor of this process, and keep the file busy.
+        subprocess.run(["cp", self.cluster.programs.sottod, folder], check=True)
+        return str(folder / "sottod")
+
     def test_sottod_names_the_owner_of_another_users_node(self) -> None:
         skip_without_root()
         self.cluster.init("a", start=False)
@@ -216,7 +221,7 @@ class RunTest(unittest.TestCase):
         files = sorted(self.directory.rglob("*"))
         for path in files:
             shutil.chown(path, "nobody")
-        sottod = shutil.copy(self.cluster.programs.sottod, self.enterContext(temporary_directory()))
+        sottod = self.copy_sottod(Path(self.enterContext(temporary_directory())))
         Path(sottod).parent.chmod(0o755)
         for user in ("root", "daemon"):
             done = self.cluster.execute(
@@ -235,7 +240,7 @@ class RunTest(unittest.TestCase):
         volume = Path(self.enterContext(temporary_directory()))
         volume.chmod(0o755)
         (volume / "lost+found").mkdir()
-        sottod = shutil.copy(self.cluster.programs.sottod, volume)
+        sottod = self.copy_sottod(volume)
         done = self.cluster.execute(
             ["setpriv", "--reuid", "nobody", "env", f"SOTTO_NODE__STATE_DIR={volume}", sottod,
              "--config", self.cluster.config("a")])
