@@ -22,7 +22,7 @@ class InterfaceTest(unittest.TestCase):
 
         # A script may already set such a variable for another command.
         captured = {pair for pair in interface.captured_variables(recorded, current)
-                    if not self.ignores_switch(recorded, *pair)}
+                    if not self.ignores_switch(recorded, *pair) and not self.ignores_value(*pair)}
         self.assertEqual(captured, set(), "a released command now reads another's variable")
 
     def ignores_switch(self, recorded, subject, variable):
@@ -40,6 +40,17 @@ class InterfaceTest(unittest.TestCase):
         owners = [options for options, name in recorded
                   if name == variable and options.startswith("options")]
         return bool(owners) and all(map(rejects, owners)) and not rejects(subject)
+
+    def ignores_value(self, subject, variable):
+        """The same for an option with a value: only the option changes the command's error."""
+        def error(*words, **variables):
+            return subprocess.run(
+                [BUILT.sotto, "--config", "/dev/null/none", *subject.split()[1:], *words,
+                 "no-token"], env=variables, stdin=subprocess.DEVNULL, capture_output=True,
+                text=True, timeout=60, check=False).stderr
+
+        option = "--" + variable.removeprefix("SOTTO_").lower().replace("_", "-")
+        return error() == error(**{variable: "invalid"}) != error(f"{option}=invalid")
 
     def breaks(self, layout, old, new):
         return bool(interface.missing_facts(

@@ -16,7 +16,9 @@
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/config.h"
+#include "sotto/coded_error.h"
 #include "sotto/error_codes.h"
+#include "store/sql/store_url.h"
 
 namespace sotto::cli {
 namespace {
@@ -60,8 +62,18 @@ absl::Status CheckNoSecondValue(const JoinFlags& flags) {
                      "Remove any text around the token");
 }
 
+absl::Status CheckStoreOption(const std::string& text) {
+  if (text.empty()) return absl::OkStatus();
+  const absl::StatusOr<StoreUrl> url = ParseStoreUrl(text);
+  if (!url.ok()) return WithContext(url.status(), "--store");
+  if (url->dialect != SqlDialect::kSqlite) return absl::OkStatus();
+  return UsageStatus("--store needs the URL of a PostgreSQL or MySQL server",
+                     "Omit --store to keep the key in an SQLite file");
+}
+
 absl::StatusOr<int> Run(Context& context, const JoinFlags& flags) {
   SOTTO_RETURN_IF_ERROR(CheckNoSecondValue(flags));
+  SOTTO_RETURN_IF_ERROR(CheckStoreOption(flags.store_url));
   SOTTO_ASSIGN_OR_RETURN(const auto token, ReadToken(context, flags.words, flags.token_file));
   return token.has_value() ? RunJoinHost(context, *token, flags) : RunJoin(context, flags.words);
 }

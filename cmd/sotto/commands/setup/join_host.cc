@@ -37,7 +37,6 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
-#include "store/sql/store_url.h"
 
 namespace sotto::cli {
 namespace {
@@ -62,15 +61,6 @@ absl::Status NeedsStoreUrl() {
   status = WithLine(status, "state", "This host is not configured yet. The token was not used.");
   status = WithLine(status, "do", "To use the cluster's database, add --store URL.");
   return WithLine(status, "do", "To keep the key in an SQLite file, omit --password-file.");
-}
-
-absl::Status CheckStoreOption(const std::string& text) {
-  if (text.empty()) return absl::OkStatus();
-  const absl::StatusOr<StoreUrl> url = ParseStoreUrl(text);
-  if (!url.ok()) return WithContext(url.status(), "--store");
-  if (url->dialect != SqlDialect::kSqlite) return absl::OkStatus();
-  return UsageStatus("--store needs the URL of a PostgreSQL or MySQL server",
-                     "Omit --store to keep the key in an SQLite file");
 }
 
 // Completes the settings of the options with the issuer's answer.
@@ -304,9 +294,6 @@ absl::Status JoinNewHost(Context& context, const InviteToken& token, const HostO
 
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags) {
   std::signal(SIGPIPE, SIG_IGN);  // the peer may disconnect during a write
-  if (const absl::Status valid = CheckStoreOption(flags.store_url); !valid.ok()) {
-    return context.Fail(valid);
-  }
   const std::string config = ExistingConfig(context, flags);
   if (config.empty()) IgnoreOtherConfig(context, flags);
   const absl::StatusOr<JoinedHost> host =
