@@ -108,7 +108,10 @@ absl::Status AddSystemsRow(SqlTransaction& transaction, std::string_view name,
       transaction.Run("INSERT INTO Systems (Name, Value) VALUES (?, ?)", {name, value});
   if (ErrorCode(added.status()) == codes::kSchemaNotAllowed) {
     return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kSchemaNotAllowed,
-        absl::StrCat(added.status().message(), ". sotto sets only Name and Value. Give the table's other NOT NULL columns defaults, or insert the row ", std::string(name), " yourself"));
+                        absl::StrCat(added.status().message(),
+                                     ". sotto sets only Name and Value. Give the table's other "
+                                     "NOT NULL columns defaults, or insert the row ",
+                                     std::string(name), " yourself"));
   }
   if (ErrorCode(added.status()) != codes::kDbDuplicate) return added.status();
   const std::string text(name);
