@@ -100,7 +100,7 @@ absl::Status BusDriver::Send(const MemberInfo& to, std::string payload,
 }
 
 void BusDriver::StepAfterSend(const BootId& to, Instant deadline) {
-  // Only a receipt can make room, and that causes a step of its own.
+  // Only a receipt can make room, and each receipt already causes a step.
   if (machine_.IsWindowFull(to)) return host_.WakeAt(deadline);
   // A caller that waits for each receipt can be as quick as a burst, but forms no batch.
   StepSoon(/*is_alone=*/sends_.size() + calls_.size() == 1);

@@ -118,7 +118,7 @@ class SharedMap {
       const bool has_no_map = sotto::ErrorCode(copy.payload.status()) == "MESSAGE_REFUSED";
       has_failed |= !copy.payload.ok() && !has_no_map;
     }
-    // A node that lacks an entry may never get a gap of its own, as when it has not met the author.
+    // A node gets no gap for an entry whose author it has not met, so publish the merged copy.
     if (distinct.size() > 1) Publish(Copy());
     if (has_failed) {
       is_fetching_ = true;
