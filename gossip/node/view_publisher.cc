@@ -7,6 +7,7 @@
 
 #include "gossip/base/clock.h"
 #include "gossip/node/node_context.h"
+#include "gossip/node/view_changes.h"
 
 namespace sotto {
 namespace {
@@ -78,6 +79,7 @@ void ViewPublisher::Publish() {
   view->views_known = shown_agreement_.known;
   describe_(view.get());
   AddOwnAddresses(view.get());
+  IndexView(Current().get(), *view);
   is_outdated_ = false;
   const std::lock_guard lock(view_mutex_);
   view_ = std::move(view);

@@ -199,6 +199,8 @@ struct ContactInfo {
   absl::Status failure;     // of the last attempt; OK while there was none, or once it has answered
 };
 
+struct ViewIndex;
+
 // An immutable picture of the cluster as this node sees it; shared, no lock needed.
 struct NodeView {
   uint64_t sequence = 0;            // rises with every change
@@ -234,6 +236,7 @@ struct NodeView {
   int64_t clock_skew_s = 0;
   // `standing.minority` is set only because of hosts that an agent remembers from before its start.
   bool is_minority_from_roster = false;
+  std::shared_ptr<const ViewIndex> index{};  // internal: tells sotto's parts what has changed
 
   // The member with this name in any state, or null. It is valid for as long as the view.
   const MemberInfo* Find(std::string_view name) const {
