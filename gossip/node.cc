@@ -416,7 +416,9 @@ absl::Status Node::MergeRecord(std::string_view lines) {
 }
 
 std::map<std::string, CertificateRef> Node::MemberCertificates() const {
-  return impl_->Run([](NodeParts& parts) { return parts.trust.MemberCertificates(); });
+  return impl_->Run([](NodeParts& parts) {
+    return parts.trust.CertificatesOf(parts.context.protocol().Members(true));
+  });
 }
 
 absl::Status Node::SetTags(std::vector<Tag> tags) {
@@ -529,6 +531,17 @@ void NodeInternals::CheckRevocation(const std::string& member,
 
 absl::Status NodeInternals::ApplyForget(std::string_view name) {
   return impl_->Run([&](NodeParts& parts) { return parts.commands.Forget(name); });
+}
+
+std::map<std::string, CertificateRef> NodeInternals::CertificatesOf(
+    const std::vector<std::string>& names) const {
+  return impl_->Run([&](NodeParts& parts) {
+    std::vector<MemberInfo> members;
+    for (const std::string& name : names) {
+      if (auto member = parts.context.protocol().Find(name)) members.push_back(*std::move(member));
+    }
+    return parts.trust.CertificatesOf(members);
+  });
 }
 
 absl::Status NodeInternals::SetFindings(std::vector<std::string> findings) {

@@ -150,7 +150,7 @@ absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
   SOTTO_RETURN_IF_ERROR(parts_->admin.CheckUnlimited("evict hosts"));
   const std::shared_ptr<const NodeView> view = node().View();
   if (std::ranges::count(view->members, name, &MemberInfo::name) == 0 &&
-      !parts_->roster().Get().Knows(name)) {
+      !parts_->roster().Get()->Knows(name)) {
     return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                       "there is no member named " + name + "; nothing was changed");
   }

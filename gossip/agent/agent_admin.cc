@@ -130,9 +130,9 @@ void DescribeLockVoters(const AgentParts& parts, AgentStatus* out) {
     if (is_down || fails_polls) out->failed_voters.push_back(name);
   }
   if (out->failed_voters.empty()) return;
-  const Roster::Census census = parts.roster().Get();
-  out->ephemeral = census.ephemeral;
-  if (census.is_self_ephemeral) out->ephemeral.insert(out->node);
+  const Roster::CensusRef census = parts.roster().Get();
+  out->ephemeral = census->ephemeral;
+  if (census->is_self_ephemeral) out->ephemeral.insert(out->node);
 }
 
 StoreSummary SummarizeStore(const std::string& url, const KeyReport& report, int64_t unix_ms) {
@@ -430,6 +430,7 @@ AgentStatus AgentAdmin::Status() const {
   if (parts_.node) out.cluster_state = parts_.node->State();
   if (parts_.node) AddStuckCallback(*parts_.node, &out.lasting_notes);
   out.failing_services = parts_.failing_services;
+  out.notable_members = parts_.notable_members;
   out.show_dead = parts_.config.gossip.protocol.show_dead;
   if (parts_.leases) DescribeLockVoters(parts_, &out);
   const int64_t trouble_ns = parts_.events ? parts_.events->key_failure_ns() : 0;

@@ -1,18 +1,20 @@
 #include "gossip/agent/agent_env.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "gossip/agent/certs/ephemeral_members.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/certificate.h"
 #include "sotto/said.h"
 
 namespace sotto {
 
 std::string OwnNameIn(const NodeView& view) {
-  const auto self = std::ranges::find_if(view.members, &MemberInfo::is_self);
-  return self == view.members.end() ? "" : self->name;
+  const MemberInfo* self = SelfIn(view);
+  return self == nullptr ? "" : self->name;
 }
 
 bool IsAlone(const NodeView& view) {
@@ -46,10 +48,17 @@ absl::StatusOr<AgentEnv::Answers> AgentEnv::AskAgents(std::string_view topic, st
   return Ask(std::move(ask));
 }
 
+CertificateRef AgentEnv::CertificateOf(const std::string& member) const {
+  return MemberCertificates()[member];
+}
+
 int64_t AgentEnv::AdmittedMsOf(const std::string& member) const {
-  const std::map<std::string, CertificateRef> certificates = MemberCertificates();
-  const auto found = certificates.find(member);
-  return found == certificates.end() ? 0 : AdmittedMs(*found->second);
+  const CertificateRef certificate = CertificateOf(member);
+  return certificate == nullptr ? 0 : AdmittedMs(*certificate);
+}
+
+std::map<std::string, int64_t> AgentEnv::EphemeralDelays() const {
+  return EphemeralDelaysOf(std::ranges::to<std::vector>(std::views::keys(MemberCertificates())));
 }
 
 AgentEnv::FrameCounts NodeEnv::CountFrames() const {
@@ -62,8 +71,9 @@ Instant NodeEnv::Now() const { return SteadyNow(); }
 
 int64_t NodeEnv::UnixMs() const { return UnixMillis(); }
 
-std::map<std::string, int64_t> NodeEnv::EphemeralDelays() const {
-  return sotto::EphemeralDelays(*node_);
+std::map<std::string, int64_t> NodeEnv::EphemeralDelaysOf(
+    const std::vector<std::string>& names) const {
+  return sotto::EphemeralDelays(*node_, names);
 }
 
 bool NodeEnv::Sleep(std::chrono::milliseconds pause) {

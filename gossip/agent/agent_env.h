@@ -58,10 +58,14 @@ class AgentEnv {
   virtual bool IsResponsive() const = 0;
   virtual TrustStoreRef Trust() const = 0;
   virtual std::map<std::string, CertificateRef> MemberCertificates() const = 0;
+  virtual CertificateRef CertificateOf(const std::string& member) const;  // null if it is unknown
   // The admission time in the member's certificate; 0 if it is unknown.
   int64_t AdmittedMsOf(const std::string& member) const;
   // As in gossip/agent/certs/ephemeral_members.h.
-  virtual std::map<std::string, int64_t> EphemeralDelays() const = 0;
+  virtual std::map<std::string, int64_t> EphemeralDelaysOf(
+      const std::vector<std::string>& names) const = 0;
+  // The same for all members, this node included.
+  std::map<std::string, int64_t> EphemeralDelays() const;
   virtual absl::Status Forget(std::string_view name) = 0;
   virtual std::vector<Refusal> Refusals() const = 0;
   virtual TlsMaterial Tls() const = 0;
@@ -128,7 +132,11 @@ class NodeEnv : public AgentEnv {
   std::map<std::string, CertificateRef> MemberCertificates() const override {
     return node_->MemberCertificates();
   }
-  std::map<std::string, int64_t> EphemeralDelays() const override;
+  CertificateRef CertificateOf(const std::string& member) const override {
+    return NodeInternals(*node_).CertificatesOf({member})[member];
+  }
+  std::map<std::string, int64_t> EphemeralDelaysOf(
+      const std::vector<std::string>& names) const override;
   absl::Status Forget(std::string_view name) override {
     return NodeInternals(*node_).ApplyForget(name);
   }

@@ -115,7 +115,7 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   parts.boot_number = parts.state->boot_number();  // OpenKeys has raised it
   const bool wants_hints = config.discovery.enabled && !is_from_cache;
   FirstContacts contacts =
-      ChooseFirstContacts(config, parts.boot_number, parts.roster().Get().gone,
+      ChooseFirstContacts(config, parts.boot_number, parts.roster().Get()->gone,
                           wants_hints ? parts.database : nullptr, peers.get(), parts.log);
   if (peers->left() && !config.gossip.rejoin_after_leave) {
     // This node does not dial its former peers, so their silence means nothing.
@@ -150,8 +150,8 @@ void MakeAdmissions(AgentParts& parts) {
   options.known_hosts = [&parts] {
     std::set<std::string> names;
     for (const Roster::Newcomer& host : parts.roster().Newcomers()) names.insert(host.name);
-    Roster::Census census = parts.roster().Get();
-    for (auto* part : {&census.live, &census.dead, &census.left}) names.merge(*part);
+    const Roster::CensusRef census = parts.roster().Get();
+    for (auto* part : {&census->live, &census->dead, &census->left}) names.insert_range(*part);
     return names;
   };
   options.remembers = [&parts](const std::string& name) { return parts.roster().Remembers(name); };
@@ -165,7 +165,7 @@ void MakeAdmissions(AgentParts& parts) {
 bool WasOnlyMember(const FirstContacts& contacts, const AgentParts& parts) {
   const Roster& roster = parts.roster();
   return contacts.join == parts.config.gossip.join && contacts.hints.empty() &&
-         roster.damage().ok() && roster.Down().empty() && roster.Gone().empty();
+         roster.damage().ok() && roster.Down().empty() && roster.Get()->gone.empty();
 }
 
 absl::Status MakeLeases(AgentParts& parts) {
@@ -341,7 +341,7 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
       std::make_unique<LateAdmissions>(CertContextOf(parts), parts.evictor.get(), parts.keys.get());
   parts.runner.Add(parts.late_admissions.get());
   parts.reaper = std::make_unique<EphemeralReaper>(
-      parts.env, parts.roster().Get().gone,
+      parts.env, parts.roster().Get()->gone,
       [&parts](const std::string& name) { return parts.evictor->Forget(name); });
   parts.runner.Add(parts.hosts.get(), KnownHosts::kPause);
   parts.runner.Add(&parts.hosts->first_peer_writer());

@@ -28,6 +28,7 @@
 #include "gossip/agent/diagnostics/disk_check.h"
 #include "gossip/agent/diagnostics/failing_services.h"
 #include "gossip/agent/diagnostics/finding_reporter.h"
+#include "gossip/agent/diagnostics/notable_members.h"
 #include "gossip/agent/disk_queue.h"
 #include "gossip/agent/document/document_file.h"
 #include "gossip/agent/enroll/admissions.h"
@@ -158,6 +159,7 @@ struct AgentParts {
   std::unique_ptr<TlsWatch> tls_watch;
   std::unique_ptr<DiskCheck> disk;
   std::shared_ptr<FailingServices> failing_services = std::make_shared<FailingServices>();
+  std::shared_ptr<NotableMembers> notable_members = std::make_shared<NotableMembers>();
   std::unique_ptr<FindingReporter> findings;
   std::unique_ptr<Ticker> ticker;
   std::unique_ptr<EventFeed> events;

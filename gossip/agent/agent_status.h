@@ -14,6 +14,7 @@
 
 #include "gossip/agent/certs/certificate_summary.h"
 #include "gossip/agent/diagnostics/failing_services.h"
+#include "gossip/agent/diagnostics/notable_members.h"
 #include "gossip/agent/keys/unmet.h"
 #include "gossip/agent/lease/lock_statistics.h"
 #include "gossip/agent/settings.h"
@@ -63,6 +64,8 @@ struct AgentStatus {
   ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
   // A cache for `cluster_state`, which all statuses of one agent share.
   std::shared_ptr<FailingServices> failing_services = std::make_shared<FailingServices>();
+  // The same for `view`.
+  std::shared_ptr<NotableMembers> notable_members = std::make_shared<NotableMembers>();
   Duration show_dead = Duration::Hours(72);
   std::vector<std::string> voters;
   std::vector<std::string> failed_voters;

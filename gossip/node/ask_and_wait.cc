@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gossip/base/error_details.h"
+#include "gossip/node/view_changes.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/reply_wait.h"
 #include "sotto/coded_error.h"
@@ -34,10 +35,7 @@ struct Asking {
 
 }  // namespace
 
-size_t CountLive(const NodeView& view) {
-  return static_cast<size_t>(std::ranges::count_if(
-      view.members, [](const MemberInfo& member) { return IsLiving(member.state); }));
-}
+size_t CountLive(const NodeView& view) { return CountLiving(view); }
 
 bool IsLargeCluster(const NodeView& view) { return CountLive(view) > kUnpacedMembersMax; }
 

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -67,6 +68,8 @@ class NodeInternals {
   // Forget for a host that the cluster has removed. A limited node may call it too, and then
   // changes only its own member list.
   absl::Status ApplyForget(std::string_view name);
+  // As Node::MemberCertificates, but only for these members.
+  std::map<std::string, CertificateRef> CertificatesOf(const std::vector<std::string>& names) const;
   // Announces the codes of this node's problems, without an event on any member.
   absl::Status SetFindings(std::vector<std::string> findings);
 

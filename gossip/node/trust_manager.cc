@@ -113,9 +113,10 @@ TlsMaterial TrustManager::TlsInUse() const {
   return used;
 }
 
-std::map<std::string, CertificateRef> TrustManager::MemberCertificates() const {
+std::map<std::string, CertificateRef> TrustManager::CertificatesOf(
+    const std::vector<MemberInfo>& members) const {
   std::map<std::string, CertificateRef> out;
-  for (const MemberInfo& member : context_.protocol().Members(true)) {
+  for (const MemberInfo& member : members) {
     if (member.owner == nullptr) continue;
     const CertificateRef found = context_.cache().FindCertificate(member.owner->certificate);
     if (found != nullptr) out[member.name] = found;

@@ -53,7 +53,8 @@ class TrustManager {
   const TlsContextRef& tls() const { return tls_; }
   // Without the private key.
   TlsMaterial TlsInUse() const;
-  std::map<std::string, CertificateRef> MemberCertificates() const;
+  std::map<std::string, CertificateRef> CertificatesOf(
+      const std::vector<MemberInfo>& members) const;
   absl::Status ReloadTls(const TlsMaterial& material);
 
   // `listener` is called after the protocol has received changed group rules.

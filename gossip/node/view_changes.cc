@@ -87,6 +87,12 @@ std::shared_ptr<const MemberChanges> IndexOrScan(const NodeView& view) {
   return changes ? changes : std::make_shared<MemberChanges>(PositionsIn(view));
 }
 
+std::vector<std::string> SortedOnce(std::vector<std::string> names) {
+  std::ranges::sort(names);
+  names.erase(std::ranges::unique(names).begin(), names.end());
+  return names;
+}
+
 }  // namespace
 
 void IndexView(const NodeView* previous, NodeView& view) {
@@ -120,11 +126,14 @@ std::optional<std::vector<std::string>> ViewCursor::Advance(const NodeView& view
       changes_->count - seen->count > changes_->recent.size()) {
     return std::nullopt;
   }
-  std::vector<std::string> names(std::from_range,
-                                 std::span(changes_->recent).last(changes_->count - seen->count));
-  std::ranges::sort(names);
-  names.erase(std::ranges::unique(names).begin(), names.end());
-  return names;
+  return SortedOnce(
+      {std::from_range, std::span(changes_->recent).last(changes_->count - seen->count)});
+}
+
+std::vector<std::string> ViewCursor::WithAllMembers(const NodeView& view,
+                                                    std::vector<std::string> names) {
+  names.append_range(std::views::transform(view.members, &MemberInfo::name));
+  return SortedOnce(std::move(names));
 }
 
 }  // namespace sotto

@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "sotto/node.h"
@@ -43,9 +44,18 @@ class ViewCursor {
   // Without a result, the reader must scan all members: at first, after Reset, after a new rule,
   // after too many changes, or if `view` is older.
   std::optional<std::vector<std::string>> Advance(const NodeView& view);
+  // As Advance. For a scan, it returns the names in `view` and the reader's `known` names.
+  template <typename Names>
+  std::vector<std::string> NamesToVisit(const NodeView& view, const Names& known) {
+    std::optional<std::vector<std::string>> changed = Advance(view);
+    return changed ? *std::move(changed) : WithAllMembers(view, {known.begin(), known.end()});
+  }
   void Reset() { changes_ = nullptr; }
 
  private:
+  static std::vector<std::string> WithAllMembers(const NodeView& view,
+                                                 std::vector<std::string> names);
+
   std::shared_ptr<const MemberChanges> changes_;
 };
 

@@ -50,10 +50,7 @@ void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view
       shown.detail += (shown.detail.empty() ? "" : "; ") + evidence;
     }
   }
-  const MemberInfo* member = nullptr;
-  for (const MemberInfo& row : view.members) {
-    if (row.name == event.member) member = &row;
-  }
+  const MemberInfo* member = view.Find(event.member);
   if (event.kind == EventKind::kUpdated && shown.detail.empty() && member != nullptr) {
     for (const Tag& tag : member->claims->tags) {
       shown.detail += (shown.detail.empty() ? "tags: " : ", ") + tag.key + "=" + tag.value;

@@ -125,6 +125,8 @@ struct KeyRows {
   // Nothing if the read did not cover this name. Null if the table has no such row.
   std::optional<const KeyMember*> LookUpMember(std::string_view name) const;
   bool has_all_members() const { return coverage.is_complete; }
+  // The names that were looked up, whether or not they have a row.
+  const std::set<std::string, std::less<>>& asked_names() const { return coverage.names; }
   // MemberQuery::after for the next page. Empty at the end of the table.
   const std::string& next_page() const { return coverage.next_page; }
   // The part of ReadKeyRows that reads ClusterMembers.

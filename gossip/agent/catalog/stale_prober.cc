@@ -376,14 +376,14 @@ StalePolicy::Reach StaleProber::CountReach() const {
   if (view_->standing.isolated || IsProtocolMinority(*view_) || (is_alone_ && suspect == 0)) {
     return StalePolicy::Reach::kHalfOrLess;
   }
-  const Roster::Census census = roster_.Get();
+  const Roster::CensusRef census = roster_.Get();
   std::set<std::string> dead;
   for (const MemberInfo& member : view_->members) {
     if (member.state == MemberState::kDead) dead.insert(member.name);
   }
   for (const auto& [name, dead_ms] : roster_.DeadBeforeStart()) dead.insert(name);
   std::erase_if(dead, [&](const std::string& name) {
-    return census.gone.contains(name) || census.ephemeral.contains(name) ||
+    return census->gone.contains(name) || census->ephemeral.contains(name) ||
            !IsListedDead(name, updated_);
   });
   return StalePolicy::ReachOf(alive, suspect, dead.size());

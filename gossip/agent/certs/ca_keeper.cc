@@ -142,11 +142,11 @@ absl::Status CaKeeper::UpdateAwaited(const CaHosts& hosts) {
 }
 
 CaHosts CaKeeper::Hosts() {
-  // This list is read first, because a host moves from it to the census.
+  // This list is read first, because a host moves from it to the census->
   const std::vector<Roster::Newcomer> newcomers = admitted_.List();
-  const Roster::Census census = roster_.Get();
+  const Roster::CensusRef census = roster_.Get();
   CaHosts hosts;
-  for (const std::set<std::string>* names : {&census.dead, &census.left, &to_renew_.names()}) {
+  for (const std::set<std::string>* names : {&census->dead, &census->left, &to_renew_.names()}) {
     for (const std::string& name : *names) {
       if (!roster_.IsEvicted(name)) hosts.try_emplace(name);
     }
@@ -161,7 +161,7 @@ CaHosts CaKeeper::Hosts() {
       hosts.erase(member.name);
       continue;
     }
-    if (!is_live && census.gone.contains(member.name) && !hosts.contains(member.name)) continue;
+    if (!is_live && census->gone.contains(member.name) && !hosts.contains(member.name)) continue;
     const auto used = certificates.find(member.name);
     if (used == certificates.end() && roster_.IsEvicted(member.name)) continue;
     const bool lacks_capabilities =

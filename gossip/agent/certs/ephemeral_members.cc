@@ -5,11 +5,12 @@
 #include "crypto/pki/authority.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/agent/certs/issuer_list.h"
+#include "gossip/node/node_internals.h"
 #include "sotto/event.h"
 
 namespace sotto {
 
-std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
+std::map<std::string, int64_t> EphemeralDelays(Node& node, const std::vector<std::string>& names) {
   const TrustStoreRef trust = node.Trust();
   std::map<std::string, int64_t> delays;
   if (trust->record().Entries(kGroupTokenKind).empty() &&
@@ -17,12 +18,13 @@ std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
     // Replacing a compromised CA removes the tokens, and their hosts may rejoin as permanent ones.
     // Only the hosts of a group with a rule stay ephemeral.
     const std::shared_ptr<const NodeView> view = node.View();
-    for (const MemberInfo& member : view->members) {
-      if (IsLiving(member.state)) delays.emplace_hint(delays.end(), member.name, 0);
+    for (const std::string& name : names) {
+      const MemberInfo* member = view->Find(name);
+      if (member != nullptr && IsLiving(member->state)) delays.emplace_hint(delays.end(), name, 0);
     }
     return delays;
   }
-  for (const auto& [name, certificate] : node.MemberCertificates()) {
+  for (const auto& [name, certificate] : NodeInternals(node).CertificatesOf(names)) {
     delays.emplace_hint(delays.end(), name, GroupMarkOf(*certificate).ephemeral_s);
   }
   for (const IssuerEntry& issuer : Issuers(trust->record())) {

@@ -8,6 +8,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sotto/node.h"
 
@@ -16,10 +17,10 @@ namespace sotto {
 // The kind of the record entries that hold group tokens (gossip/agent/enroll/group_tokens.h).
 inline constexpr std::string_view kGroupTokenKind = "token";
 
-// For each member whose certificate the node has, itself included: the seconds after which it is
+// For each of `names` whose certificate the node has: the seconds after which the member is
 // forgotten once it has stopped. 0: the member is permanent. An issuer is always permanent.
 // In a cluster without group tokens it has only the live members.
-std::map<std::string, int64_t> EphemeralDelays(const Node& node);
+std::map<std::string, int64_t> EphemeralDelays(Node& node, const std::vector<std::string>& names);
 
 }  // namespace sotto
 

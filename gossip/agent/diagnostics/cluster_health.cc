@@ -33,13 +33,16 @@ bool HasStoppedLocksNote(const AgentStatus& status) {
 }
 
 // The subject of a report is the member that signed it, so no member can report about another.
-void AddMemberReports(const AgentStatus& status, std::vector<HealthNote>& notes) {
+void AddMemberReports(const AgentStatus& status, const std::vector<const MemberInfo*>& troubled,
+                      std::vector<HealthNote>& notes) {
   std::map<std::string, std::set<std::string>> by_code;
-  for (const MemberInfo* member : ListedMembers(status)) {
+  for (const MemberInfo* member : ListedNotAlive(status)) {
     if (member->state == MemberState::kDead && IsShown(*member, status.now, status.show_dead, {})) {
       by_code[codes::kMemberDead].insert(member->name);
     }
-    if (member->is_self || !IsLiving(member->state)) continue;
+  }
+  for (const MemberInfo* member : troubled) {
+    if (member->is_self || FindListed(status, member->name) != member) continue;
     for (const std::string& code : member->claims->findings) {
       if (MayReportFinding(*status.view, *member, code)) by_code[code].insert(member->name);
     }
@@ -81,10 +84,10 @@ bool IsSpareVoter(const AgentStatus& status, const MemberInfo& member) {
 std::vector<HealthNote> DiagnoseCluster(const AgentStatus& status) {
   std::vector<HealthNote> notes;
   if (status.view->standing.left) return notes;
-  AddMemberReports(status, notes);
+  const std::vector<const MemberInfo*> troubled = status.notable_members->Troubled(*status.view);
+  AddMemberReports(status, troubled, notes);
   if (std::optional<HealthNote> split = FindKeySplit(status)) notes.push_back(*std::move(split));
-  if (auto unsupported = FindUnsupportedMembers(*status.view))
-    notes.push_back(*std::move(unsupported));
+  if (auto unsupported = FindUnsupportedMembers(troubled)) notes.push_back(*std::move(unsupported));
   AddUnheldAddresses(status, notes);
   const auto services = status.failing_services->NotesFor(*status.cluster_state);
   notes.insert(notes.end(), services->begin(), services->end());

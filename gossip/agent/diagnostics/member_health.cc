@@ -27,6 +27,7 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/node/roster_minority.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
 #include "sotto/event.h"
@@ -162,9 +163,10 @@ void AddContacts(const AgentStatus& s, Notes& notes) {
   if (view.standing.left || view.standing.name_conflict) return;
   const bool is_alone = IsAlone(view);
   if (s.up_s < (is_alone ? kContactsS : kContactsAmongOthersS)) return;
+  if (std::ranges::any_of(view.contacts, &ContactInfo::answered)) return;
   std::vector<std::string> silent;
   for (const ContactInfo& contact : view.contacts) {
-    if (contact.answered || IsAlive(view, contact.address)) return;
+    if (IsAlive(view, contact.address)) return;
     if (contact.configured && !contact.is_self) {
       silent.push_back(absl::StrCat(contact.address, " (", WhyOf(contact), ")"));
     }
@@ -185,11 +187,10 @@ void AddAwaited(const AgentStatus& s, Notes& notes) {
 
 void AddFlapping(const AgentStatus& s, Notes& notes) {
   for (const std::string& name : s.flapping) {
-    std::string address = "an unknown address";
-    for (const MemberInfo& member : s.view->members) {
-      if (member.name != name || member.claims->addresses.empty()) continue;
-      address = ToString(member.claims->addresses.front());
-    }
+    const MemberInfo* member = s.view->Find(name);
+    const std::string address = member != nullptr && member->address()
+                                    ? ToString(*member->address())
+                                    : "an unknown address";
     notes.push_back(findings::kMemberFlaps.NoteAbout({name}, name, address));
   }
 }
@@ -201,14 +202,13 @@ constexpr auto kTopicPeerExpired = findings::Case<2>(
 
 void AddTopicDelivery(const AgentStatus& s, Notes& notes) {
   std::vector<std::string> names, expired;
-  for (const MemberInfo& member : s.view->members) {
+  for (const std::string& name : s.view->unreachable_for_topics) {
+    const MemberInfo* member = s.view->Find(name);
     // A suspect has probably crashed, which is no fault of this node.
-    if (member.state == MemberState::kAlive &&
-        std::ranges::binary_search(s.view->unreachable_for_topics, member.name)) {
-      names.push_back(member.name);
-      const int64_t expiry = member.claims->not_after_unix_s;
-      if (expiry != 0 && expiry <= s.unix_ms / 1'000) expired.push_back(member.name);
-    }
+    if (member == nullptr || member->state != MemberState::kAlive) continue;
+    names.push_back(name);
+    const int64_t expiry = member->claims->not_after_unix_s;
+    if (expiry != 0 && expiry <= s.unix_ms / 1'000) expired.push_back(name);
   }
   if (names.empty()) return;
   const std::string list = absl::StrJoin(names, ", ");
@@ -268,9 +268,9 @@ void AddNotAccepted(const AgentStatus& s, Notes& notes) {
     // If the patterns exclude each other, this node ends the handshake first.
     if (refusal.code == codes::kCertNoIdentity && IsAlone(*s.view)) peers.insert(refusal.peer);
   }
-  for (const MemberInfo& member : s.view->members) {
-    if (member.state == MemberState::kLeft || member.state == MemberState::kForgotten)
-      peers.erase(member.name);
+  for (const MemberInfo* member : NotAliveIn(*s.view)) {
+    if (member->state == MemberState::kLeft || member->state == MemberState::kForgotten)
+      peers.erase(member->name);
   }
   if (peers.empty()) return;
   notes.push_back(
@@ -375,9 +375,10 @@ std::optional<HealthNote> FindKeySplit(const AgentStatus& status) {
   std::erase_if(latest,
                 [&](const auto& one) { return !DiffersFromPeerKey(*status.view, *one.second); });
   if (latest.empty()) return std::nullopt;
-  for (const MemberInfo* member : ListedMembers(status)) {
-    if (member->state != MemberState::kDead) latest.erase(member->name);
-  }
+  std::erase_if(latest, [&](const auto& one) {
+    const MemberInfo* member = FindListed(status, one.first);
+    return member != nullptr && member->state != MemberState::kDead;
+  });
   if (latest.empty()) return std::nullopt;
   std::vector<std::string> names;
   bool has_newer_key = true;

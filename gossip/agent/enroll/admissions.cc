@@ -315,8 +315,8 @@ absl::Status Admissions::CheckNameCase(const std::string& name) const {
     if (!absl::EqualsIgnoreCase(member.name, name)) continue;
     taken.erase(member.name);
     // The roster decides for a permanent host that is down.
-    if (IsLiving(member.state) ||
-        (member.state != MemberState::kForgotten && env_.EphemeralDelays()[member.name] > 0)) {
+    if (IsLiving(member.state) || (member.state != MemberState::kForgotten &&
+                                   env_.EphemeralDelaysOf({member.name})[member.name] > 0)) {
       taken.insert(member.name);
     }
   }

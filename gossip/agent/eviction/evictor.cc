@@ -99,7 +99,8 @@ std::vector<std::string> IssuersDown(const AgentEnv& env, const Roster& roster) 
   for (const IssuerEntry& issuer : PossibleIssuers(env.Trust()->record())) {
     names.insert(issuer.name);
   }
-  for (const std::string& name : roster.Gone()) names.erase(name);
+  const Roster::CensusRef census = roster.Get();
+  for (const std::string& name : census->gone) names.erase(name);
   const std::shared_ptr<const NodeView> view = env.View();
   for (const MemberInfo& member : view->members) {
     if (IsLiving(member.state)) names.erase(member.name);
@@ -247,7 +248,7 @@ absl::Status ForgetHost(AgentEnv& env, const Evictor::Parts& parts, const std::s
 }  // namespace
 
 absl::Status Evictor::Forget(const std::string& name) {
-  return ForgetHost(env_, parts_, name, parts_.roster.Get().Knows(name));
+  return ForgetHost(env_, parts_, name, parts_.roster.Get()->Knows(name));
 }
 
 absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {

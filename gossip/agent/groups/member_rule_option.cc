@@ -65,7 +65,7 @@ MemberRuleOption::MemberRuleOption(CertContext context, const Roster* roster,
     : context_(std::move(context)),
       value_(CanonicalOptionValue(value)),
       set_rule_(std::move(set_rule)),
-      knew_hosts_(!roster->Down().empty() || !roster->Gone().empty()) {}
+      knew_hosts_(!roster->Down().empty() || !roster->Get()->gone.empty()) {}
 
 bool MemberRuleOption::IsDue() {
   if (!env_.IsResponsive() || context_.is_evicted()) return false;

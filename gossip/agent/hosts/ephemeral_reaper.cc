@@ -8,6 +8,7 @@
 #include "gossip/agent/enroll/name_reuse.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/member_limits.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/coded_error.h"
 #include "sotto/event.h"
 
@@ -51,7 +52,15 @@ EphemeralReaper::EphemeralReaper(AgentEnv* env, std::set<std::string> absent, Fo
 
 std::vector<std::string> EphemeralReaper::Due() {
   const std::shared_ptr<const NodeView> view = env_.View();
-  if (std::ranges::none_of(view->members, HasStopped) || !env_.IsResponsive()) return {};
+  std::vector<std::string> stopped;
+  for (const MemberInfo* member : NotAliveIn(*view)) {
+    if (HasStopped(*member)) stopped.push_back(member->name);
+  }
+  if (stopped.empty() || !env_.IsResponsive()) return {};
+  const auto is_permanent = [](const auto& delay) { return delay.second == 0; };
+  const bool may_be_cut_off = view->standing.isolated || view->standing.minority;
+  if (!may_be_cut_off && std::ranges::all_of(env_.EphemeralDelaysOf(stopped), is_permanent))
+    return {};
   const std::map<std::string, int64_t> delays_s = env_.EphemeralDelays();
   if (MayBeCutOff(*view, delays_s)) cut_off_at_ = env_.Now();
   return DueToForget(*view, delays_s, env_.Now(), cut_off_at_);
@@ -80,7 +89,7 @@ void EphemeralReaper::ForgetOneAbsent() {
   const std::shared_ptr<const NodeView> view = env_.View();
   const auto self = std::ranges::find_if(view->members, &MemberInfo::is_self);
   if (self == view->members.end() || IsLimitedMember(*view, *self) ||
-      env_.EphemeralDelays()[self->name] > 0) {
+      env_.EphemeralDelaysOf({self->name})[self->name] > 0) {
     return absent_.clear();
   }
   const std::string name = absent_.extract(absent_.begin()).value();

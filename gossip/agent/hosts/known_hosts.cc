@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
 #include <span>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "gossip/base/status_record.h"
 #include "gossip/node/member_limits.h"
 #include "gossip/node/roster_minority.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/event.h"
 
 namespace sotto {
@@ -71,9 +73,24 @@ std::span<const HostStatus> TakeBatch(std::span<const HostStatus>* statuses) {
 }
 
 MemberState StateInTable(const NodeView& view, const std::string& name) {
-  const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
-  return member == view.members.end() || member->name != name ? MemberState::kForgotten
-                                                              : member->state;
+  const MemberInfo* member = view.Find(name);
+  return member == nullptr ? MemberState::kForgotten : member->state;
+}
+
+bool IsLivePeer(const MemberInfo& member) { return !member.is_self && IsLiving(member.state); }
+
+// The members that concern the peers file, sorted by name. Of the live ones these are only the
+// last, because each would displace an earlier one, and each displacement searches the book.
+std::vector<const MemberInfo*> PeersToNote(const NodeView& view) {
+  std::vector<const MemberInfo*> members = NotAliveIn(view);
+  std::erase_if(members, [](const MemberInfo* one) { return one->is_self || IsLivePeer(*one); });
+  for (const MemberInfo& member : view.members | std::views::reverse |
+                                      std::views::filter(IsLivePeer) |
+                                      std::views::take(PeerBook::kPeersMax)) {
+    members.push_back(&member);
+  }
+  std::ranges::sort(members);
+  return members;
 }
 
 void DropLimitedAnswers(const NodeView& view, AgentEnv::Answers& answers) {
@@ -99,7 +116,7 @@ KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> 
 
 bool KnownHosts::Step() {
   UpdateMinority();  // before the disk can delay it
-  Store();
+  Store(Roster::When::kIfDue);
   const std::shared_ptr<const NodeView> view = env_.View();
   const Instant now = env_.Now();
   const std::set<std::string> reset_hosts = roster_.TakeResetHosts();
@@ -120,7 +137,7 @@ bool KnownHosts::Step() {
   } else if (compares) {
     Compare(*view);
   }
-  if (ends_wait || compares) Store();
+  if (ends_wait || compares) Store(Roster::When::kIfDue);
   UpdateMinority();
   ApplyForgotten(*env_.View());
   const bool forgets_soon = ForgetEvicted(*env_.View());
@@ -151,18 +168,23 @@ void KnownHosts::CheckRevocation() {
 // The members on one side of a partition have the same statuses, so only one of them compares.
 // A limited member cannot do that for the others, because nobody adopts its statuses.
 void KnownHosts::NoteArrivals(const NodeView& view, bool has_reset) {
-  std::vector<std::string> live;
-  bool has_arrival = false, is_first = true, is_below_self = true;
   const bool is_limited = view.rules.RuleOf(view.group) != nullptr;
-  for (const MemberInfo& member : view.members) {
-    is_below_self &= !member.is_self;
-    if (member.is_self || !IsLiving(member.state)) continue;
-    const bool was_live = std::ranges::binary_search(live_, member.name);
-    has_arrival |= !was_live;
-    is_first &= !(was_live && is_below_self && (is_limited || !IsLimitedMember(view, member)));
-    live.push_back(member.name);
+  const auto can_compare = [&](const MemberInfo& member) {
+    return member.is_self ||
+           (IsLiving(member.state) && std::ranges::binary_search(live_, member.name) &&
+            (is_limited || !IsLimitedMember(view, member)));
+  };
+  const auto first = std::ranges::find_if(view.members, can_compare);
+  const bool is_first = first == view.members.end() || first->is_self;
+  bool has_arrival = false;
+  for (const std::string& name : live_cursor_.NamesToVisit(view, live_)) {
+    const MemberInfo* member = view.Find(name);
+    const bool is_live = member != nullptr && IsLivePeer(*member);
+    const auto place = std::ranges::lower_bound(live_, name);
+    if (is_live == (place != live_.end() && *place == name)) continue;
+    has_arrival |= is_live;
+    is_live ? live_.insert(place, name) : live_.erase(place);
   }
-  live_ = std::move(live);
   const MutexLock lock(mutex_);
   if (has_arrival) new_until_ = std::min(new_until_, env_.Now() + kNewNodePeriod);
   must_compare_ |=
@@ -267,9 +289,7 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
 std::string KnownHosts::ResetBody() const {
   const std::shared_ptr<const NodeView> view = env_.View();
   hosts::Reset message;
-  for (const MemberInfo& member : view->members) {
-    if (member.is_self) message.set_boot(member.incarnation.boot_number());
-  }
+  if (const MemberInfo* self = SelfIn(*view)) message.set_boot(self->incarnation.boot_number());
   // A member that has just joined may not have received a comparison yet.
   std::vector<HostStatus> statuses = roster_.StatusesToCompare();
   std::erase_if(statuses, [](const HostStatus& status) { return !status.needs_key; });
@@ -300,15 +320,15 @@ bool KnownHosts::AnnounceReset() {
 
 std::string KnownHosts::AnswerReset(const std::string& sender, const std::string& body) {
   const std::shared_ptr<const NodeView> view = env_.View();
-  const auto member = std::ranges::find(view->members, sender, &MemberInfo::name);
+  const MemberInfo* member = view->Find(sender);
   hosts::Reset message;
   if (!message.ParseFromString(body)) return {};
   // A short-lived process can stop before this node has listed it.
-  if (member == view->members.end() || member->claims->addresses.empty() ||
+  if (member == nullptr || member->claims->addresses.empty() ||
       message.boot() > member->incarnation.boot_number()) {
     roster_.NoteEarlyReset(sender, message.boot(), env_.Now());
   }
-  if (member == view->members.end() || message.boot() != member->incarnation.boot_number()) {
+  if (member == nullptr || message.boot() != member->incarnation.boot_number()) {
     return {};
   }
   roster_.NoteReset(*member);
@@ -323,13 +343,13 @@ void KnownHosts::ApplyForgotten(const NodeView& view) {
     const MutexLock lock(mutex_);
     names.swap(newly_forgotten_);
   }
-  for (const MemberInfo& member : view.members) {
-    const bool has_left = member.state == MemberState::kLeft && names.contains(member.name);
-    if (member.state != MemberState::kDead && !has_left) continue;
-    const std::optional<HostStatus> status = roster_.StatusOf(member.name);
-    if (names.contains(member.name) || (status && status->kind == HostStatus::kForgotten &&
-                                        status->boot >= member.incarnation.boot_number())) {
-      env_.Forget(member.name).IgnoreError();  // the table may have dropped the host meanwhile
+  for (const MemberInfo* member : NotAliveIn(view)) {
+    const bool has_left = member->state == MemberState::kLeft && names.contains(member->name);
+    if (member->state != MemberState::kDead && !has_left) continue;
+    const std::optional<HostStatus> status = roster_.StatusOf(member->name);
+    if (names.contains(member->name) || (status && status->kind == HostStatus::kForgotten &&
+                                         status->boot >= member->incarnation.boot_number())) {
+      env_.Forget(member->name).IgnoreError();  // the table may have dropped the host meanwhile
     }
   }
   if (names.empty()) return;
@@ -346,15 +366,15 @@ void KnownHosts::ApplyForgotten(const NodeView& view) {
 // arrive, so that only the members that missed it sign one of their own.
 bool KnownHosts::ForgetEvicted(const NodeView& view) {
   const std::map<std::string, Instant> scheduled = std::exchange(forget_at_, {});
-  for (const MemberInfo& member : view.members) {
-    const bool is_down = member.state == MemberState::kDead || member.state == MemberState::kLeft;
-    if (member.is_self || !is_down || !roster_.IsEvicted(member.name)) continue;
-    const auto found = scheduled.find(member.name);
+  for (const MemberInfo* member : NotAliveIn(view)) {
+    const bool is_down = member->state == MemberState::kDead || member->state == MemberState::kLeft;
+    if (member->is_self || !is_down || !roster_.IsEvicted(member->name)) continue;
+    const auto found = scheduled.find(member->name);
     const Instant due = found == scheduled.end() ? env_.Now() + kWait : found->second;
     if (env_.Now() < due) {
-      forget_at_[member.name] = due;
+      forget_at_[member->name] = due;
     } else {
-      env_.Forget(member.name).IgnoreError();  // the table may have dropped the host meanwhile
+      env_.Forget(member->name).IgnoreError();  // the table may have dropped the host meanwhile
     }
   }
   return !forget_at_.empty();
@@ -396,7 +416,7 @@ bool KnownHosts::ReportMissing(const NodeView& view) {
   if (!on_missing_) return false;
   std::vector<MemberInfo> missing = Dead();
   std::erase_if(missing, [&](const MemberInfo& one) { return !unreported_.contains(one.name); });
-  const bool is_outnumbered = !missing.empty() && roster_.Get().Voters().first < missing.size();
+  const bool is_outnumbered = !missing.empty() && roster_.Get()->Voters().first < missing.size();
   if (live_.empty() || view.standing.isolated || IsProtocolMinority(view) || is_outnumbered) {
     report_at_ = Instant::Never();
     return false;
@@ -415,16 +435,18 @@ std::optional<KnownHosts::Minority> KnownHosts::FindMinority(const NodeView& vie
                                                              Duration show_dead) const {
   const std::vector<MemberInfo> earlier = Dead();
   if (earlier.empty() || view.standing.left) return std::nullopt;
-  const Roster::Census census = roster_.Get();
+  const Roster::CensusRef census = roster_.Get();
   std::set<std::string> live, dead;
   for (const std::string& name : roster_.Awaited()) {
-    if (census.Knows(name)) live.insert(name);
+    if (census->Knows(name)) live.insert(name);
   }
+  const size_t dead_max = NotAliveIn(view).size() + earlier.size();
   for (const std::vector<MemberInfo>* members : {&view.members, &earlier}) {
     for (const MemberInfo& member : *members) {
+      if (live.size() >= dead_max) return std::nullopt;
       const bool is_permanent =
-          member.is_self ? !census.is_self_ephemeral
-                         : census.Knows(member.name) && !census.ephemeral.contains(member.name);
+          member.is_self ? !census->is_self_ephemeral
+                         : census->Knows(member.name) && !census->ephemeral.contains(member.name);
       if (!is_permanent || live.contains(member.name)) continue;
       if (IsLiving(member.state)) live.insert(member.name);
       if (member.state == MemberState::kDead && env_.Now() - member.since <= show_dead)
@@ -473,9 +495,9 @@ void KnownHosts::UpdateMinority() {
 }
 
 std::optional<MemberState> KnownHosts::DownState(const std::string& name) const {
-  const Roster::Census census = roster_.Get();
-  if (census.dead.contains(name)) return MemberState::kDead;
-  return census.left.contains(name) ? std::optional(MemberState::kLeft) : std::nullopt;
+  const Roster::CensusRef census = roster_.Get();
+  if (census->dead.contains(name)) return MemberState::kDead;
+  return census->left.contains(name) ? std::optional(MemberState::kLeft) : std::nullopt;
 }
 
 std::optional<Event> KnownHosts::WithoutRepeats(Event event, const NodeView& view) {
@@ -511,7 +533,7 @@ bool KnownHosts::FirstPeerWriter::Step() {
   return false;
 }
 
-void KnownHosts::Store() {
+void KnownHosts::Store(Roster::When when) {
   const MutexLock storing(store_mutex_);
   const std::shared_ptr<const NodeView> view = env_.View();
   UpdateRoster(env_, *view, &roster_);
@@ -523,32 +545,25 @@ void KnownHosts::Store() {
   if (before_leave) NotePeers(*before_leave, /*is_leaving=*/false);
   NotePeers(*view, is_leaving);
   // The key code reports a roster that cannot be written.
-  is_stored_ = roster_.Save().ok();
+  is_stored_ = roster_.Save(when).ok();
   // A host that was evicted while this node was down is in neither the member table nor the roster.
-  for (const KnownPeer& peer : peers_->Peers()) {
-    if (roster_.IsEvicted(peer.name)) peers_->Remove(peer.name);
-  }
+  for (const std::string& name : roster_.NamesWith(HostFate::kEvicted)) peers_->Remove(name);
   SavePeers();
 }
 
 void KnownHosts::NotePeers(const NodeView& view, bool is_leaving) {
   const int64_t now_s = env_.UnixMs() / 1'000;
-  auto living_left = static_cast<size_t>(std::ranges::count_if(
-      view.members, [](const MemberInfo& one) { return !one.is_self && IsLiving(one.state); }));
   // A node that was removed has joined again.
-  if (living_left > 0 && !is_leaving && view.standing.announced) peers_->set_left(false);
-  for (const MemberInfo& member : view.members) {
-    if (member.is_self) continue;
+  if (!IsAlone(view) && !is_leaving && view.standing.announced) peers_->set_left(false);
+  for (const MemberInfo* member : PeersToNote(view)) {
     const bool is_gone =
-        member.state == MemberState::kLeft || member.state == MemberState::kForgotten;
-    const bool is_living = IsLiving(member.state);
-    // The later live members would displace this one, and each displacement searches the book.
-    if (is_living && living_left-- > PeerBook::kPeersMax) continue;
-    if (is_living || (member.state == MemberState::kDead && !peers_->Contains(member.name))) {
-      const int64_t ago_s = is_living ? 0 : (view.now - member.since).nanos() / 1'000'000'000;
-      peers_->Set({member.name, member.claims->addresses, now_s - ago_s});
+        member->state == MemberState::kLeft || member->state == MemberState::kForgotten;
+    const bool is_living = IsLiving(member->state);
+    if (is_living || (member->state == MemberState::kDead && !peers_->Contains(member->name))) {
+      const int64_t ago_s = is_living ? 0 : (view.now - member->since).nanos() / 1'000'000'000;
+      peers_->Set({member->name, member->claims->addresses, now_s - ago_s});
     } else if (is_gone && !is_leaving) {
-      peers_->Remove(member.name);
+      peers_->Remove(member->name);
     }
   }
   if (is_leaving) return;

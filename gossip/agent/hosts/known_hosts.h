@@ -30,6 +30,7 @@
 #include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/reconciler.h"
 #include "gossip/base/mutex.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/health_note.h"
 #include "store/files/peer_book.h"
 
@@ -52,7 +53,8 @@ class KnownHosts final : public Reconciler {
   // Wake it after each change of the member table, and after Answer.
   // A minority also ends without a change, when its dead hosts no longer count.
   bool IsDue() override {
-    return is_unfinished_ || is_minority_ || follows_rows_ || env_.Now() >= next_revocation_check_;
+    return is_unfinished_ || is_minority_ || follows_rows_ ||
+           env_.Now() >= next_revocation_check_ || roster_.IsSaveDue(env_.Now());
   }
   bool Step() override;
   // Stores the node's first peer without waiting for kPause. A node that restarts without a peer
@@ -61,7 +63,7 @@ class KnownHosts final : public Reconciler {
   // True once, when that writer must be woken. It does not block. One call at a time.
   bool NoteFirstPeer(const NodeView& view);
   // Writes what has changed. Call it once more when the node stops.
-  void Store();
+  void Store(Roster::When when = Roster::When::kNow);
 
   // Sorted by name. A host that has just returned can still be included. It does not block.
   std::vector<MemberInfo> Dead() const;
@@ -155,6 +157,7 @@ class KnownHosts final : public Reconciler {
   std::map<std::string, Instant> forget_at_;  // the evicted hosts that are still listed
   size_t revocation_checks_ = 0;
   std::vector<std::string> live_;  // at the last step, sorted, without this node
+  ViewCursor live_cursor_;
   bool must_compare_ = true;
   bool is_unfinished_ = true;
 

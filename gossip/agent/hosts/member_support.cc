@@ -45,18 +45,19 @@ std::vector<std::string> MembersLackingCapabilities(const NodeView& view) {
   });
 }
 
-std::optional<HealthNote> FindUnsupportedMembers(const NodeView& view) {
-  std::vector<std::string> names, with_versions;
-  for (const MemberInfo& member : view.members) {
-    if (!IsLiving(member.state) || SupportOf(member) == MemberSupport::kSupported) continue;
-    const std::string& version = member.claims->software;
-    names.push_back(member.name);
+std::optional<HealthNote> FindUnsupportedMembers(const std::vector<const MemberInfo*>& live) {
+  std::vector<std::string> names, with_versions, lacking;
+  for (const MemberInfo* member : live) {
+    const MemberSupport support = SupportOf(*member);
+    if (support == MemberSupport::kSupported) continue;
+    if (support == MemberSupport::kLacksCapabilities) lacking.push_back(member->name);
+    const std::string& version = member->claims->software;
+    names.push_back(member->name);
     with_versions.push_back(
-        absl::StrCat(member.name, " (", version.empty() ? "unknown version" : version, ")"));
+        absl::StrCat(member->name, " (", version.empty() ? "unknown version" : version, ")"));
   }
   if (names.empty()) return std::nullopt;
   const std::string list = NameList(with_versions);
-  const std::vector<std::string> lacking = MembersLackingCapabilities(view);
   if (lacking.empty()) return findings::kOldVersion.NoteAbout(names, list, kOldestSupportedRelease);
   return findings::kCapabilitiesMissing.NoteAbout(names, list, kOldestSupportedRelease,
                                                   NameList(lacking));

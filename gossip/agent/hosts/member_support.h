@@ -39,8 +39,8 @@ MemberSupport SupportOf(const MemberInfo& member);
 // rotations. They may not enforce a group rule, an eviction or the destruction of a key.
 std::vector<std::string> MembersLackingCapabilities(const NodeView& view);
 
-// VERSION_MISMATCH, if a live member is unsupported. Old version texts alone make it a note.
-std::optional<HealthNote> FindUnsupportedMembers(const NodeView& view);
+// VERSION_MISMATCH, if one of `live` is unsupported. Old version texts alone make it a note.
+std::optional<HealthNote> FindUnsupportedMembers(const std::vector<const MemberInfo*>& live);
 
 }  // namespace sotto
 

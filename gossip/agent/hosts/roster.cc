@@ -2,24 +2,16 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/numbers.h"
-#include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
-#include "gossip/agent/hosts/name_cursor.h"
-#include "sotto/coded_error.h"
-#include "sotto/endpoint_text.h"
 #include "sotto/event.h"
-#include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-// The stored time of absence is this coarse, so that a node rarely writes while a host is down.
-constexpr int64_t kAbsenceStepMs = 600'000;
 constexpr size_t kTombstonesMax = 1'024;
 constexpr size_t kNewcomersMax = 1'024;
 constexpr size_t kEarlyResetsMax = 1'024;
@@ -30,93 +22,20 @@ constexpr size_t kLeftAddressesMax = 2;  // enough for a dual-stack host
 
 }  // namespace
 
-bool Roster::Exists(const std::string& state_dir) {
-  return StateDirectory(state_dir).Has(StateFile::kRoster);
-}
-
-Roster::Roster(Options options) : options_(std::move(options)) {
-  if (!options_.state_dir.empty()) {
-    const absl::StatusOr<std::string> body =
-        StateDirectory(options_.state_dir).Read(StateFile::kRoster);
-    if (body.ok()) {
-      Parse(*body);
-      return;
-    }
-    if (ErrorCode(body.status()) != codes::kFileMissing) damage_ = body.status();
-  }
-  for (const auto& [name, absent_ms] : options_.peers) hosts_[name].absent_ms = absent_ms;
-}
-
-// Each line is "NAME STATE 1 ABSENT READMITTED BOOT", and " ephemeral" for such a host. More marks
-// can follow. The STATE of an unverified host starts with "?". Older files can have another number
-// in the third column, and a mark "boot=" that replaces BOOT.
-// A tombstone is "NAME forgotten BOOT AGE TIME". A newcomer is "NAME admitted TIME CA".
-void Roster::Parse(const std::string& body) {
-  on_disk_ = body;
-  for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
-    const std::vector<std::string> words = absl::StrSplit(line, ' ');
-    if (Tombstone tombstone; words.size() == 5 && IsValidMemberName(words[0]) &&
-                             words[1] == "forgotten" &&
-                             absl::SimpleAtoi(words[2], &tombstone.boot) &&
-                             absl::SimpleAtoi(words[3], &tombstone.age_ms) &&
-                             absl::SimpleAtoi(words[4], &tombstone.forgotten_unix_ms)) {
-      tombstones_[words[0]] = tombstone;
-    }
-    if (int64_t time = 0; words.size() == 4 && words[1] == "admitted" &&
-                          IsValidMemberName(words[0]) && absl::SimpleAtoi(words[2], &time)) {
-      newcomers_[words[0]] = {words[0], time, words[3]};
-    }
-    Host host;
-    uint32_t state = 0;
-    if (words.size() < 6 || !IsValidMemberName(words[0]) ||
-        !absl::SimpleAtoi(absl::StripPrefix(words[1], "?"), &state) ||
-        !absl::SimpleAtoi(words[3], &host.absent_ms) ||
-        !absl::SimpleAtoi(words[4], &host.readmitted_ms) ||
-        !absl::SimpleAtoi(words[5], &host.last_boot) || state > 2 ||
-        host.readmitted_ms == INT64_MAX) {
-      continue;
-    }
-    host.state = static_cast<State>(state);
-    host.is_unverified = words[1].starts_with('?');
-    for (size_t i = 6; i < words.size(); ++i) ParseMark(words[i], &host);
-    hosts_[words[0]] = host;
-  }
-}
-
-void Roster::ParseMark(const std::string& mark, Host* host) const {
-  host->is_ephemeral |= mark == "ephemeral";
-  host->was_declared_dead |= mark == "dead";
-  host->is_awaited |= mark == "live";
-  host->is_unreported |= mark == "unreported";
-  host->needs_key |= mark == "needs_key";
-  const std::pair<std::string, std::string> parts = absl::StrSplit(mark, '=');
-  const auto& [key, value] = parts;
-  if (uint32_t boot = 0; key == "boot" && absl::SimpleAtoi(value, &boot)) host->last_boot = boot;
-  if (int64_t time = 0; absl::SimpleAtoi(value, &time) && time > 0) {
-    if (key == "returned") host->returned_unix_ms = time;
-    if (key == "died") host->died_unix_ms = time;
-  }
-  if (key == "database" && value == absl::StrCat(options_.database))
-    host->row_boot = host->last_boot;
-  if (key != "at") return;
-  if (const auto address = ParseEndpoint(value); address.ok()) host->left_from.push_back(*address);
-}
-
-void Roster::AppendMarks(const Host& host, std::string* text) const {
-  if (host.state == State::kLive || host.is_awaited) *text += " live";
-  if (host.row_boot == host.last_boot) absl::StrAppend(text, " database=", options_.database);
-  if (host.returned_unix_ms != 0) absl::StrAppend(text, " returned=", host.returned_unix_ms);
-  if (host.is_unreported) *text += " unreported";
-  if (host.needs_key) *text += " needs_key";
-  if (host.was_declared_dead && host.died_unix_ms > 0) {
-    absl::StrAppend(text, " died=", host.died_unix_ms);
-  }
-  for (const Endpoint& address : host.left_from) absl::StrAppend(text, " at=", ToString(address));
+auto Roster::Unsettled() const {
+  using Entry = const std::pair<const std::string, Host>;
+  return unsettled_ |
+         std::views::filter([this](const std::string& name) { return hosts_.contains(name); }) |
+         std::views::transform(
+             [this](const std::string& name) -> Entry& { return *hosts_.find(name); });
 }
 
 void Roster::OnRecord(const ClusterRecord& record) {
   const std::lock_guard lock(mutex_);
   histories_ = HistoriesOfNames(record);
+  unsettled_.insert_range(std::views::keys(histories_));
+  cursor_.Reset();  // the record also says who is ephemeral
+  census_ = nullptr;
 }
 
 HostFate Roster::FateOf(const std::string& name) const {
@@ -140,86 +59,111 @@ HostFate Roster::FateLocked(const std::string& name) const {
   return history->second.FateOf(host == hosts_.end() ? 0 : host->second.readmitted_ms + 1);
 }
 
-// The admission times of the members that are being reset, or whose names are revoked.
-// Calls `admitted_at` without the lock, because the node calls OnRecord while it holds its own.
-std::map<std::string, int64_t> Roster::NeededAdmissions(const NodeView& view,
-                                                        const AdmittedAt& admitted_at) const {
-  std::map<std::string, int64_t> admitted;
-  std::unique_lock lock(mutex_);
-  for (const MemberInfo& member : view.members) {
-    if (member.is_self || member.state == MemberState::kForgotten) continue;
-    if (IsRevokedLocked(member.name) || resetting_.contains(member.name)) {
-      admitted.emplace(member.name, 0);
-    }
-  }
-  lock.unlock();
-  for (auto& [name, admitted_ms] : admitted) admitted_ms = admitted_at(name);
-  return admitted;
-}
+// ---- following the member table -----------------------------------------------------------------
 
 void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
-                    const std::map<std::string, int64_t>& ephemeral_s) {
-  const std::map<std::string, int64_t> admitted = NeededAdmissions(view, admitted_at);
-  const std::lock_guard lock(mutex_);
+                    const DelaysOf& delays_of) {
+  const std::lock_guard updating(update_mutex_);
+  std::unique_lock lock(mutex_);
   // Another thread may have brought a newer view.
   if (view.now < updated_) return;
+  unsettled_.insert_range(cursor_.NamesToVisit(view, std::views::keys(hosts_)));
+  unsettled_.insert_range(std::views::keys(resetting_));
+  const auto names = std::ranges::to<std::vector>(unsettled_);
+  Certificates certificates;
+  for (const std::string& name : names) {
+    if (!IsRevokedLocked(name) && !resetting_.contains(name)) continue;
+    const MemberInfo* member = view.Find(name);
+    if (member != nullptr && !member->is_self && member->state != MemberState::kForgotten) {
+      certificates.admitted_ms[name] = 0;
+    }
+  }
+  // The node calls OnRecord while it holds its own lock.
+  lock.unlock();
+  for (auto& [name, admitted_ms] : certificates.admitted_ms) admitted_ms = admitted_at(name);
+  if (delays_of && !names.empty()) certificates.ephemeral_s = delays_of(names);
+  lock.lock();
+
+  const auto before = std::tuple(has_met_member_, is_self_ephemeral_, std::exchange(gone_, {}));
   const int64_t elapsed_ms = has_met_member_ ? (view.now - updated_).millis() : 0;
   updated_ = view.now;
   if (!first_updated_) first_updated_ = view.now;
   if (const auto& after = options_.settles_alone_after)
     has_met_member_ |= view.now - *first_updated_ >= *after;
-  gone_.clear();
-  NameCursor delays(ephemeral_s);
-  auto next = hosts_.begin();
-  for (const MemberInfo& member : view.members) {
-    const auto delay = delays.Find(member.name);
-    const bool is_told = delay != ephemeral_s.end();
-    if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
-    if (member.is_self) continue;
-    // A node that has just started can receive the Leave of a host that it never met. Only the
-    // members that met the host know whether it still counts.
-    const bool has_only_leave =
-        member.state == MemberState::kLeft && member.owner && member.claims->addresses.empty();
-    if (has_only_leave && (!hosts_.contains(member.name) || hosts_[member.name].needs_key))
-      continue;
-    if (const auto at = admitted.find(member.name);
-        at != admitted.end() && IsRevokedLocked(member.name) &&
-        histories_[member.name].FateOf(at->second) == HostFate::kReadmitted) {
-      hosts_[member.name].readmitted_ms = at->second - 1;
-    }
-    const HostFate fate = FateLocked(member.name);
-    const bool is_forgotten = member.state == MemberState::kForgotten;
-    if (is_forgotten || IsRevoked(fate)) {
-      if (const auto host = hosts_.extract(member.name); host && !IsRevoked(fate)) {
-        // A tombstone from another member keeps its date.
-        AddTombstone(member.name, host.mapped(), member.incarnation.boot_number(),
-                     tombstones_.contains(member.name) ? 0 : options_.unix_ms());
-      }
-      // The name of a replaced host still counts, because its successor needs the keys.
-      if (is_forgotten || fate == HostFate::kEvicted) gone_.insert(member.name);
-      next = hosts_.upper_bound(member.name);
-    } else if (hosts_.size() < kHostsMax || hosts_.contains(member.name)) {
-      next = hosts_.try_emplace(next, member.name);
-      Host& host = (next++)->second;
-      host.is_shown = true;
-      See(member, host);
-      if (is_told) host.is_ephemeral = delay->second > 0;
-    }
-  }
-  for (auto entry = hosts_.begin(); entry != hosts_.end();) {
-    auto& [name, host] = *entry;
-    const bool is_shown = std::exchange(host.is_shown, false);
-    host.absent_ms = host.state == State::kLive ? 0 : host.absent_ms + elapsed_ms;
-    if (host.state == State::kLive && !is_shown) host.state = State::kDead;
-    const bool is_dropped = !is_shown && (IsRevokedLocked(name) || HasExpired(host));
-    entry = is_dropped ? hosts_.erase(entry) : std::next(entry);
+  // Another call may have unsettled more hosts while the lock was free.
+  for (const std::string& name : std::ranges::to<std::vector>(unsettled_)) {
+    Visit(name, view.Find(name), certificates, elapsed_ms);
   }
   MatchEarlyResets(view);
-  ApplyResets(view, admitted);
+  ApplyResets(view, certificates.admitted_ms);
   std::erase_if(newcomers_, [this](const auto& entry) { return !IsStillNew(entry.second); });
   for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
   std::erase_if(tombstones_,
                 [&](const auto& entry) { return entry.second.age_ms > options_.keep_dead_ms; });
+  if (before != std::tie(has_met_member_, is_self_ephemeral_, gone_)) census_ = nullptr;
+}
+
+// `member` is null if the member table lacks the name.
+void Roster::Visit(const std::string& name, const MemberInfo* member,
+                   const Certificates& certificates, int64_t elapsed_ms) {
+  const auto counted_as = [&]() -> std::optional<std::tuple<State, bool, bool, bool>> {
+    const auto found = hosts_.find(name);
+    if (found == hosts_.end()) return std::nullopt;
+    const Host& host = found->second;
+    return std::tuple(host.state, host.is_ephemeral, host.is_unverified, IsRevokedLocked(name));
+  };
+  const auto before = counted_as();
+  NoteEdit(name);
+  const bool is_shown = member != nullptr && Show(*member, certificates);
+  bool is_settled = member == nullptr || member->is_self;
+  if (const auto found = hosts_.find(name); found != hosts_.end()) {
+    Host& host = found->second;
+    host.absent_ms = host.state == State::kLive ? 0 : host.absent_ms + elapsed_ms;
+    if (host.state == State::kLive && !is_shown) host.state = State::kDead;
+    if (!is_shown && (IsRevokedLocked(name) || HasExpired(host))) {
+      hosts_.erase(found);
+    } else {
+      is_settled = is_shown && member->state == MemberState::kAlive;
+    }
+  }
+  if (is_settled) unsettled_.erase(name);
+  if (counted_as() != before) census_ = nullptr;
+}
+
+// Returns whether the member is now a host of the roster.
+bool Roster::Show(const MemberInfo& member, const Certificates& certificates) {
+  const std::string& name = member.name;
+  const auto delay = certificates.ephemeral_s.find(name);
+  const bool is_told = delay != certificates.ephemeral_s.end();
+  if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
+  if (member.is_self) return false;
+  // A node that has just started can receive the Leave of a host that it never met. Only the
+  // members that met the host know whether it still counts.
+  const bool has_only_leave =
+      member.state == MemberState::kLeft && member.owner && member.claims->addresses.empty();
+  if (has_only_leave && (!hosts_.contains(name) || hosts_[name].needs_key)) return false;
+  if (const auto at = certificates.admitted_ms.find(name);
+      at != certificates.admitted_ms.end() && IsRevokedLocked(name) &&
+      histories_[name].FateOf(at->second) == HostFate::kReadmitted) {
+    hosts_[name].readmitted_ms = at->second - 1;
+  }
+  const HostFate fate = FateLocked(name);
+  const bool is_forgotten = member.state == MemberState::kForgotten;
+  if (is_forgotten || IsRevoked(fate)) {
+    if (const auto host = hosts_.extract(name); host && !IsRevoked(fate)) {
+      // A tombstone from another member keeps its date.
+      AddTombstone(name, host.mapped(), member.incarnation.boot_number(),
+                   tombstones_.contains(name) ? 0 : options_.unix_ms());
+    }
+    // The name of a replaced host still counts, because its successor needs the keys.
+    if (is_forgotten || fate == HostFate::kEvicted) gone_.insert(name);
+    return false;
+  }
+  if (hosts_.size() >= kHostsMax && !hosts_.contains(name)) return false;
+  Host& host = hosts_[name];
+  See(member, host);
+  if (is_told) host.is_ephemeral = delay->second > 0;
+  return true;
 }
 
 void Roster::NoteReset(const MemberInfo& member) {
@@ -237,9 +181,9 @@ void Roster::MatchEarlyResets(const NodeView& view) {
   for (const auto& [name, notice] : std::exchange(early_resets_, {})) {
     const auto [boot, expiry] = notice;
     if (view.now > expiry) continue;
-    const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
-    if (member != view.members.end() && member->name == name &&
-        member->incarnation.boot_number() == boot && !member->claims->addresses.empty()) {
+    const MemberInfo* member = view.Find(name);
+    if (member != nullptr && member->incarnation.boot_number() == boot &&
+        !member->claims->addresses.empty()) {
       resetting_[name] = {boot, member->claims->boot_id};
     } else {
       early_resets_[name] = notice;
@@ -249,9 +193,8 @@ void Roster::MatchEarlyResets(const NodeView& view) {
 
 void Roster::ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted) {
   for (const auto& [name, process] : std::exchange(resetting_, {})) {
-    const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
-    const auto host = hosts_.find(name);
-    if (host == hosts_.end() || member == view.members.end() || member->name != name) continue;
+    const MemberInfo* member = view.Find(name);
+    if (member == nullptr || !hosts_.contains(name)) continue;
     // The reset was interrupted, or another host has the name.
     if (process != std::pair(member->incarnation.boot_number(), member->claims->boot_id)) continue;
     if (IsLiving(member->state)) {
@@ -261,9 +204,11 @@ void Roster::ApplyResets(const NodeView& view, const std::map<std::string, int64
     // An admission can be dated in the future. If the tombstone were older, the host would count
     // as a newcomer, and a CA replacement would wait for it.
     const int64_t admitted_ms = admitted.contains(name) ? admitted.at(name) : 0;
-    AddTombstone(name, host->second, 0, std::max(options_.unix_ms(), admitted_ms));
-    host->second.state = State::kForgotten;
-    host->second.was_reset = true;
+    Host& host = Edit(name);
+    AddTombstone(name, host, 0, std::max(options_.unix_ms(), admitted_ms));
+    host.state = State::kForgotten;
+    host.was_reset = true;
+    census_ = nullptr;
     reset_hosts_.insert(name);
   }
 }
@@ -280,6 +225,7 @@ void Roster::AddTombstone(const std::string& name, const Host& host, uint32_t bo
     tombstones_.erase(std::ranges::max_element(
         tombstones_, {}, [](const auto& entry) { return entry.second.age_ms; }));
   }
+  unsettled_.insert(name);  // an alive member of that name removes the tombstone again
   Tombstone& tombstone = tombstones_[name];
   tombstone.boot = std::max({tombstone.boot, host.last_boot, boot});
   tombstone.forgotten_unix_ms = std::max(tombstone.forgotten_unix_ms, forgotten_unix_ms);
@@ -362,9 +308,10 @@ void Roster::NoteRows(std::map<std::string, bool> rows) {
   for (const auto& [name, is_current] : rows_) {
     const auto found = hosts_.find(name);
     if (found == hosts_.end()) continue;
-    Host& host = found->second;
-    if (host.state == State::kLive) host.row_boot.reset();
-    if (is_current) host.row_boot = host.last_boot;
+    const Host& host = found->second;
+    std::optional<uint32_t> row_boot = host.state == State::kLive ? std::nullopt : host.row_boot;
+    if (is_current) row_boot = host.last_boot;
+    if (row_boot != host.row_boot) Edit(name).row_boot = row_boot;
   }
 }
 
@@ -372,27 +319,35 @@ template <typename Names, typename Predicate>
 Names Roster::NamesWhere(Predicate matches) const {
   const std::lock_guard lock(mutex_);
   Names names;
-  for (const auto& [name, host] : hosts_) {
+  for (const auto& [name, host] : Unsettled()) {
     if (matches(name, host)) names.insert(names.end(), name);
   }
   return names;
 }
 
 std::set<std::string> Roster::InDatabase(bool is_live) const {
-  return NamesWhere<std::set<std::string>>([is_live](const std::string&, const Host& host) {
+  const auto matches = [is_live](const std::string&, const Host& host) {
     return (host.state == State::kLive) == is_live && host.row_boot == host.last_boot;
-  });
+  };
+  if (!is_live) return NamesWhere<std::set<std::string>>(matches);
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, host] : hosts_) {
+    if (matches(name, host)) names.insert(names.end(), name);
+  }
+  return names;
 }
 
 bool Roster::Forget(const std::string& name) {
   const std::lock_guard lock(mutex_);
   const bool was_newcomer = ForgetNewcomer(name);
-  const auto host = hosts_.find(name);
-  if (host == hosts_.end()) return was_newcomer;
-  AddTombstone(name, host->second, 0, options_.unix_ms());
-  host->second.is_alive = false;
-  host->second.is_awaited = false;
-  return std::exchange(host->second.state, State::kForgotten) != State::kForgotten || was_newcomer;
+  if (!hosts_.contains(name)) return was_newcomer;
+  Host& host = Edit(name);
+  census_ = nullptr;
+  AddTombstone(name, host, 0, options_.unix_ms());
+  host.is_alive = false;
+  host.is_awaited = false;
+  return std::exchange(host.state, State::kForgotten) != State::kForgotten || was_newcomer;
 }
 
 bool Roster::IsGone(const std::string& name, const Host& host) const {
@@ -401,31 +356,23 @@ bool Roster::IsGone(const std::string& name, const Host& host) const {
 }
 
 bool Roster::Remembers(const std::string& name) const {
-  const Census census = Get();
-  return census.Knows(name) || census.gone.contains(name) || StatusOf(name).has_value();
-}
-
-std::set<std::string> Roster::Gone() const {
-  const std::lock_guard lock(mutex_);
-  std::set<std::string> names = gone_;
-  for (const auto& [name, host] : hosts_) {
-    if (IsGone(name, host)) names.insert(name);
-  }
-  return names;
+  const CensusRef census = Get();
+  return census->Knows(name) || census->gone.contains(name) || StatusOf(name).has_value();
 }
 
 std::vector<std::string> Roster::Forgotten() const {
   const std::lock_guard lock(mutex_);
   std::set<std::string> names;
   for (const auto& [name, tombstone] : tombstones_) names.insert(name);
-  for (const auto& [name, host] : hosts_) {
+  for (const auto& [name, host] : Unsettled()) {
     if (host.was_reset) names.insert(name);  // an ephemeral host leaves no tombstone
   }
   return {names.begin(), names.end()};
 }
 
-Roster::Census Roster::Get() const {
+Roster::CensusRef Roster::Get() const {
   const std::lock_guard lock(mutex_);
+  if (census_) return census_;
   Census census;
   census.gone = gone_;
   census.has_met_member = has_met_member_;
@@ -441,7 +388,8 @@ Roster::Census Roster::Get() const {
     auto& names = is_live ? census.live : host.state == State::kLeft ? census.left : census.dead;
     names.insert(names.end(), name);
   }
-  return census;
+  census_ = std::make_shared<Census>(std::move(census));
+  return census_;
 }
 
 std::pair<size_t, size_t> Roster::Census::Voters() const {
@@ -466,7 +414,7 @@ std::set<std::string> Roster::Inherited() const {
 std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
   const std::lock_guard lock(mutex_);
   std::map<std::string, int64_t> dead;
-  for (const auto& [name, host] : hosts_) {
+  for (const auto& [name, host] : Unsettled()) {
     if (host.was_declared_dead && host.boot == 0 && host.state == State::kDead &&
         !IsRevokedLocked(name)) {
       dead[name] = DeadMs(host);
@@ -484,9 +432,10 @@ std::vector<std::string> Roster::Awaited() const {
 std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirmed) {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> dead;
-  for (auto& [name, host] : hosts_) {
-    if (host.is_awaited && !host.is_ephemeral && !unconfirmed.contains(name) &&
-        !IsRevokedLocked(name)) {
+  for (const auto& [name, unsettled] : Unsettled()) {
+    if (!unsettled.is_awaited) continue;
+    Host& host = Edit(name);
+    if (!host.is_ephemeral && !unconfirmed.contains(name) && !IsRevokedLocked(name)) {
       DeclareDead(host, host.absent_ms);
       dead.push_back(name);
     }
@@ -502,13 +451,13 @@ std::set<std::string> Roster::Unreported() const {
 
 void Roster::MarkReported(const std::string& name) {
   const std::lock_guard lock(mutex_);
-  if (const auto host = hosts_.find(name); host != hosts_.end()) host->second.is_unreported = false;
+  if (hosts_.contains(name)) Edit(name).is_unreported = false;
 }
 
 std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::pair<std::string, std::vector<Endpoint>>> departed;
-  for (const auto& [name, host] : hosts_) {
+  for (const auto& [name, host] : Unsettled()) {
     if (host.state == State::kLeft && !host.left_from.empty() && !IsRevokedLocked(name)) {
       departed.emplace_back(name, host.left_from);
     }
@@ -545,7 +494,7 @@ std::vector<HostStatus> Roster::StatusesToCompare() const {
     by_age.push_back({tombstone.age_ms,
                       {name, tombstone.boot, HostStatus::kForgotten, tombstone.forgotten_unix_ms}});
   }
-  for (const auto& [name, host] : hosts_) {
+  for (const auto& [name, host] : Unsettled()) {
     const std::optional<HostStatus> status = StatusOfHost(name, host);
     if (!status || (host.boot != 0 && status->kind != HostStatus::kDead && !status->needs_key))
       continue;
@@ -568,7 +517,7 @@ bool Roster::Merge(const HostStatus& status) {
                                  status.forgotten_unix_ms >= newcomer->second.admitted_ms);
   if (forgets_newcomer) ForgetNewcomer(status.name);
   if (found == hosts_.end() || status.boot < found->second.last_boot) return forgets_newcomer;
-  Host& host = found->second;
+  Host& host = Edit(status.name);
   const bool is_command = status.boot == HostStatus::kAnyBoot;
   if (status.kind == HostStatus::kForgotten) {
     // A forgotten host can return with the same boot number, and a new host can take its name.
@@ -578,12 +527,14 @@ bool Roster::Merge(const HostStatus& status) {
                  is_command ? now_ms : std::min(status.forgotten_unix_ms, now_ms));
     host.is_alive = false;
     host.is_awaited = false;
+    census_ = nullptr;
     return std::exchange(host.state, State::kForgotten) != State::kForgotten;
   }
   // This node judges the hosts of its member table itself.
   const std::optional<HostStatus> own = StatusOfHost(status.name, host);
   if (!own || is_command || host.boot != 0 || status.kind == HostStatus::kMissing) return false;
   if (status.boot == own->boot && status.kind <= own->kind) return false;
+  census_ = nullptr;
   host.state = status.kind == HostStatus::kLeft ? State::kLeft : State::kDead;
   if (status.kind == HostStatus::kDead) DeclareDead(host, status.dead_ms);
   host.was_declared_dead = status.kind == HostStatus::kDead;
@@ -607,10 +558,11 @@ bool Roster::AddUnverified(const HostStatus& status) {
   if (fate == HostFate::kEvicted) return false;
   const auto is_unverified = [](const auto& entry) { return entry.second.is_unverified; };
   if (hosts_.size() >= kHostsMax ||
-      std::ranges::count_if(hosts_, is_unverified) >= kUnverifiedMax) {
+      std::ranges::count_if(Unsettled(), is_unverified) >= kUnverifiedMax) {
     return false;
   }
-  Host& host = hosts_[name];
+  Host& host = Edit(name);
+  census_ = nullptr;
   host.is_unverified = true;
   if (fate == HostFate::kReplaced) host.readmitted_ms = histories_.at(name).revoked_until_ms;
   host.last_boot = status.boot;
@@ -663,37 +615,6 @@ std::vector<Roster::Newcomer> Roster::Newcomers() const {
   }
   std::ranges::stable_sort(hosts, {}, &Newcomer::admitted_ms);
   return hosts;
-}
-
-absl::Status Roster::Save() {
-  if (options_.state_dir.empty()) return absl::OkStatus();
-  const std::lock_guard saving(save_mutex_);
-  std::string text;
-  text.reserve(on_disk_.size());
-  {
-    const std::lock_guard lock(mutex_);
-    for (const auto& [name, host] : hosts_) {
-      const State state = host.state == State::kLive ? State::kDead : host.state;
-      const char* mark = host.is_ephemeral ? " ephemeral" : host.was_declared_dead ? " dead" : "";
-      absl::StrAppend(&text, name, host.is_unverified ? " ?" : " ", static_cast<int>(state), " 1 ",
-                      host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ", host.readmitted_ms,
-                      " ", host.last_boot, mark);
-      AppendMarks(host, &text);
-      text += '\n';
-    }
-    for (const auto& [name, tombstone] : tombstones_) {
-      absl::StrAppend(&text, name, " forgotten ", tombstone.boot, " ",
-                      tombstone.age_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
-                      tombstone.forgotten_unix_ms, "\n");
-    }
-    for (const auto& [name, host] : newcomers_) {
-      absl::StrAppend(&text, name, " admitted ", host.admitted_ms, " ", host.ca, "\n");
-    }
-  }
-  if (text == on_disk_) return absl::OkStatus();
-  absl::Status status = StateDirectory(options_.state_dir).Write(StateFile::kRoster, text);
-  if (status.ok()) on_disk_ = std::move(text);
-  return status;
 }
 
 }  // namespace sotto

@@ -8,6 +8,7 @@
 //
 // It is stored in the file `roster` of the state directory. Absence is measured by the steady
 // clock while this node runs and has met a member, so a wrong clock makes it forget nobody.
+// A call costs time for the members that changed and the hosts that are down, and not for the rest.
 // Threads: every method from any thread. The constructor and Save block on the disk.
 #ifndef SOTTO_GOSSIP_AGENT_HOSTS_ROSTER_H_
 #define SOTTO_GOSSIP_AGENT_HOSTS_ROSTER_H_
@@ -16,6 +17,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -26,6 +28,8 @@
 
 #include "absl/status/status.h"
 #include "crypto/pki/admission_entries.h"
+#include "gossip/agent/hosts/roster_file.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/node.h"
 #include "sotto/options.h"
 
@@ -48,6 +52,9 @@ class Roster {
  public:
   // A full member table, and as many hosts again that the table no longer shows.
   static constexpr size_t kHostsMax = 2 * ProtocolOptions().members_max;
+  // A roster with more hosts waits this long before it stores a death, a leave or an absence time.
+  static constexpr size_t kPromptHostsMax = 1'000;
+  static constexpr Duration kSaveDelay = Duration::Minutes(1);
 
   struct Options {
     std::string state_dir;  // empty: nothing is stored
@@ -81,6 +88,7 @@ class Roster {
       return live.contains(name) || dead.contains(name) || left.contains(name);
     }
   };
+  using CensusRef = std::shared_ptr<const Census>;
   // A permanent host that has a certificate, and that this node has not met.
   struct Newcomer {
     std::string name;
@@ -89,6 +97,8 @@ class Roster {
   };
   // When the host behind a member's certificate was admitted; 0 if that is unknown.
   using AdmittedAt = std::function<int64_t(const std::string& name)>;
+  // For these members, a value above 0 if they are ephemeral. An omitted host stays what it was.
+  using DelaysOf = std::function<std::map<std::string, int64_t>(const std::vector<std::string>&)>;
 
   static bool Exists(const std::string& state_dir);
   explicit Roster(Options options);
@@ -100,9 +110,9 @@ class Roster {
   void SetDeathListener(std::function<void()> listener);
 
   void OnRecord(const ClusterRecord& record);
-  // `ephemeral_s` is above 0 for ephemeral members. A host that it omits stays what it was.
+  // Neither function may call Update.
   void Update(const NodeView& view, const AdmittedAt& admitted_at,
-              const std::map<std::string, int64_t>& ephemeral_s = {});
+              const DelaysOf& delays_of = nullptr);
   // These hosts have a row in this node's database. The value says whether the row is up to date.
   void NoteRows(std::map<std::string, bool> rows);
   // The live hosts, or the other hosts, whose last process used this node's database.
@@ -122,11 +132,10 @@ class Roster {
   std::vector<std::string> NamesWith(HostFate fate) const;
   // The hosts that were reset, and the permanent hosts that were forgotten. Sorted.
   std::vector<std::string> Forgotten() const;
-  Census Get() const;
+  // It returns the same object until the census may have changed.
+  CensusRef Get() const;
   // Whether a host has had this name, even if it no longer counts.
   bool Remembers(const std::string& name) const;
-  // Census::gone alone, which is much cheaper in a large cluster.
-  std::set<std::string> Gone() const;
   // The hosts in `dead` and `left` of the census, sorted.
   std::vector<std::string> Down() const;
   // The hosts from AddUnverified that need an old key.
@@ -162,8 +171,11 @@ class Roster {
   // The oldest come first.
   std::vector<Newcomer> Newcomers() const;
 
-  // Writes the file if it changed. STATE_UNWRITABLE.
-  absl::Status Save();
+  // Writes the file if it changed. With kIfDue, a large roster may wait. STATE_UNWRITABLE.
+  enum class When : uint8_t { kNow, kIfDue };
+  absl::Status Save(When when = When::kNow);
+  // Whether a write that waited or failed is due.
+  bool IsSaveDue(Instant now) const;
 
  private:
   enum class State : uint8_t { kDead = 0, kLeft = 1, kForgotten = 2, kLive = 3 };
@@ -179,7 +191,6 @@ class Roster {
     bool needs_key = false;           // as in the status that added an unverified host
     int64_t died_unix_ms = 0;         // 0: unknown
     std::vector<Endpoint> left_from;  // its addresses, if it has left
-    bool is_shown = false;            // by the member table; set only during Update
     bool is_alive =
         false;  // not stored; `returned_unix_ms` is the start of its current live period
     int64_t absent_ms = 0;
@@ -190,18 +201,33 @@ class Roster {
     uint32_t boot = 0;  // not stored; 0: the member table has not shown it since this start
   };
 
-  struct Tombstone {
-    uint32_t boot = 0;
-    int64_t age_ms = 0;
-    int64_t forgotten_unix_ms = 0;
+  using Tombstone = RosterFile::Tombstone;
+
+  // What an update reads from the members' certificates.
+  struct Certificates {
+    std::map<std::string, int64_t> admitted_ms;
+    std::map<std::string, int64_t> ephemeral_s;
   };
 
-  // Calls `matches` with the mutex held.
+  // Call one of these before each change of a host. Edit adds a host that is missing.
+  void NoteEdit(const std::string& name);
+  Host& Edit(const std::string& name);
+  // The hosts of `unsettled_`, as pairs of a name and a host.
+  auto Unsettled() const;
+  // Searches only those hosts. It calls `matches` with the mutex held.
   template <typename Names, typename Predicate>
   Names NamesWhere(Predicate matches) const;
-  void Parse(const std::string& body);
-  void ParseMark(const std::string& mark, Host* host) const;
-  void AppendMarks(const Host& host, std::string* text) const;
+
+  void Load(const RosterFile& file);
+  RosterFile::Host ToStored(const Host& host) const;
+  // The file with only these hosts, whose names are sorted.
+  template <typename Names>
+  RosterFile ToFile(const Names& names) const;
+  void ScheduleSave();
+
+  void Visit(const std::string& name, const MemberInfo* member, const Certificates& certificates,
+             int64_t elapsed_ms);
+  bool Show(const MemberInfo& member, const Certificates& certificates);
   void DeclareDead(Host& host, int64_t dead_ms) const;
   int64_t DeadMs(const Host& host) const;
   void AddTombstone(const std::string& name, const Host& host, uint32_t boot,
@@ -213,17 +239,21 @@ class Roster {
   bool IsGone(const std::string& name, const Host& host) const;
   HostFate FateLocked(const std::string& name) const;
   bool IsRevokedLocked(const std::string& name) const { return IsRevoked(FateLocked(name)); }
-  std::map<std::string, int64_t> NeededAdmissions(const NodeView& view,
-                                                  const AdmittedAt& admitted_at) const;
   bool HasExpired(const Host& host) const;
   bool IsStillNew(const Newcomer& host) const;
   bool ForgetNewcomer(const std::string& name);
 
   const Options options_;
   absl::Status damage_;
+  std::mutex update_mutex_;   // held during Update; before the node's lock
+  std::mutex save_mutex_;     // held during Save
   mutable std::mutex mutex_;  // guards what follows
   std::function<void()> death_listener_;
   std::map<std::string, Host> hosts_;
+  // The names that each update visits. Every other host is live, and alive in the last view.
+  std::set<std::string> unsettled_;
+  ViewCursor cursor_;
+  mutable CensusRef census_;  // null: it must be counted again
   std::map<std::string, Tombstone> tombstones_;
   std::map<std::string, NameHistory> histories_;  // of the names with a revocation
   std::map<std::string, Newcomer> newcomers_;
@@ -236,8 +266,9 @@ class Roster {
   bool is_self_ephemeral_ = false;
   Instant updated_;
   std::optional<Instant> first_updated_;
-  std::mutex save_mutex_;  // held during Save; guards on_disk_
-  std::string on_disk_ = "none";
+  std::set<std::string> edited_;  // since the last ScheduleSave
+  RosterFile compared_;           // the file at that time, with only those hosts
+  Instant save_at_;               // never, while the disk is up to date
 };
 
 }  // namespace sotto

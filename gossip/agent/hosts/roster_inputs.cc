@@ -19,7 +19,8 @@ Roster::Options RosterOptionsOf(const AgentConfig& config, const std::vector<Kno
 }
 
 void UpdateRoster(const AgentEnv& env, const NodeView& view, Roster* roster) {
-  roster->Update(view, std::bind_front(&AgentEnv::AdmittedMsOf, &env), env.EphemeralDelays());
+  roster->Update(view, std::bind_front(&AgentEnv::AdmittedMsOf, &env),
+                 std::bind_front(&AgentEnv::EphemeralDelaysOf, &env));
 }
 
 }  // namespace sotto

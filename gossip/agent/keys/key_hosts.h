@@ -33,14 +33,13 @@ class KeyHosts {
   // Whether this is a new host that has not reached a member yet.
   bool IsJoining() const;
   // Brings the roster and the sharing watch up to date, and stores them. STATE_UNWRITABLE.
-  // `census` receives the roster's new census.
-  absl::Status Observe(const KeyRows& rows, Roster::Census* census);
+  absl::Status Observe(const KeyRows& rows);
   // What the sharing watch and the roster know. `for_operator`: as SharingWatch::GetForOrder.
   StoreSharing Sharing(bool for_operator = false) const;
   // Removes the rows of hosts that use another store, were evicted or were forgotten, and those of
   // replicas that have stopped.
   void DropUncounted(ClusterRows* rows) const;
-  // The hosts that DropUncounted removes from `rows`.
+  // The hosts whose rows DropUncounted removes, also those that `rows` lacks.
   std::set<std::string> Uncounted(const ClusterRows& rows) const;
   // The known hosts that are not live, sorted: they crashed, are cut off, or stopped cleanly.
   std::vector<std::string> Down(const ClusterRows& rows) const;
@@ -53,6 +52,8 @@ class KeyHosts {
   bool has_met_known_host() const { return has_met_known_host_; }
 
  private:
+  bool Counts(const KeyMember& row, const Roster::Census& census) const;
+
   const Parts parts_;
   const std::vector<std::string> known_at_start_ = parts_.roster.Down();
   std::atomic<bool> has_met_known_host_{false};

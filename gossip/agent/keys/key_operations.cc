@@ -52,7 +52,7 @@ void AwaitMemberRows(AgentEnv& env, KeyTable& table, KeySurvey& survey) {
   const Instant end = env.Now() + Duration::Millis(MemberWaitMs(env, kRowsWithinMs, 5));
   while (env.Now() < end) {
     const absl::StatusOr<ClusterRows> rows = table.Read();
-    if (!rows.ok() || NotSharing(*rows, survey.Living(*rows)).empty()) return;
+    if (!rows.ok() || NotSharing(*rows, *survey.Living(*rows)).empty()) return;
     if (!env.Sleep(std::chrono::milliseconds(100))) return;
   }
 }
@@ -208,7 +208,7 @@ void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
   out->unmet = reconciler_.FindUnmet(rows);
   const KeyLedger& ledger = parts_.ledger;
   const KeyAnswers answers = parts_.survey.Answers();
-  const std::set<std::string> programs = parts_.sharing.Get().programs;
+  const std::set<std::string> programs = parts_.sharing.Programs();
   const std::shared_ptr<const NodeView> view = parts_.env.View();
   for (const MemberInfo& member : view->members) {
     if (!IsLiving(member.state)) continue;
@@ -306,7 +306,7 @@ KeyAnswers KeyOperations::Heard(const NodeView& view) {
 
 void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
   const KeyClaim own = parts_.gossip.OwnClaim(parts_.env.View()->sealing_key);
-  const Roster::Census census = parts_.roster.Get();
+  const Roster::CensusRef census = parts_.roster.Get();
   const int64_t now_ms = parts_.env.UnixMs();
   std::map<std::string, KeyHolderView> holders;
   for (const KeyMember& row : rows.members) {
@@ -320,13 +320,13 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
   const std::shared_ptr<const NodeView> view = parts_.env.View();
   const KeyAnswers heard = Heard(*view);
   for (const std::string& name : parts_.cleanup.WouldLockOut(rows)) {
-    if (!census.gone.contains(name)) holders[name];
+    if (!census->gone.contains(name)) holders[name];
   }
   for (const MemberInfo& member : view->members) {
     const bool is_unmet =
-        member.state == MemberState::kLeft && !member.is_self && !census.Knows(member.name);
+        member.state == MemberState::kLeft && !member.is_self && !census->Knows(member.name);
     const bool is_gone =
-        member.state == MemberState::kForgotten || census.gone.contains(member.name) || is_unmet;
+        member.state == MemberState::kForgotten || census->gone.contains(member.name) || is_unmet;
     if (is_gone && !holders.contains(member.name)) continue;
     KeyHolderView& holder = holders[member.name];
     holder.state = member.state;
@@ -368,7 +368,7 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
 // A host that has left this database and has no row there plays no part in a key change.
 void KeyOperations::DescribeDownHosts(const ClusterRows& rows, KeyOverview* out) const {
   const std::set<std::string> in_database = parts_.cleanup.InDatabase(rows);
-  const std::set<std::string> left = parts_.roster.Get().left;
+  const std::set<std::string> left = parts_.roster.Get()->left;
   std::erase_if(out->members, [&](const KeyHolderView& member) {
     return !member.in_store && in_database.contains(member.name) && left.contains(member.name);
   });
@@ -500,15 +500,15 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& order) {
       next != nullptr && parts_.sharing.mode() == DatabaseMode::kSeparate) {
     activation.generation = std::max(order.generation, next->generation);
   }
-  std::vector<LivingMember> living = parts_.survey.Living(rows);
+  std::vector<LivingMember> living = *parts_.survey.Living(rows);
   while (parts_.driver.AwaitsMemberList(activation, rows, living) && parts_.env.Now() < deadline &&
          parts_.env.Sleep(std::chrono::milliseconds(100))) {
-    living = parts_.survey.Living(rows);
+    living = *parts_.survey.Living(rows);
   }
   if (!Lacking(rows, living, activation.generation).empty()) {
     AskAndRecord(*table, /*is_news=*/false, deadline);
     SOTTO_ASSIGN_OR_RETURN(rows, ReadShared(*table));
-    living = parts_.survey.Living(rows);
+    living = *parts_.survey.Living(rows);
   }
   SOTTO_RETURN_IF_ERROR(parts_.driver.Activate(activation, rows, living, *table));
   Ask(table->ReadWith({}).value_or(KeyRows()), /*is_news=*/true, deadline);
@@ -522,7 +522,8 @@ absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
   const KeyAnswers answers = parts_.survey.Answers();
   std::vector<std::string> needed;
   std::vector<std::string> known = parts_.hosts.Down(rows);
-  for (LivingMember& member : parts_.survey.Living(rows)) known.push_back(std::move(member.name));
+  for (const auto living = parts_.survey.Living(rows); const LivingMember& member : *living)
+    known.push_back(member.name);
   std::sort(known.begin(), known.end());
   const std::set<std::string> in_database = parts_.cleanup.InDatabase(rows);
   for (const std::string& name : known) {
@@ -640,7 +641,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   add(absl::StrCat("the row ", rows.row, " holds the ACTIVE key"),
       CheckSystemsRow(rows, table->cluster(), parts_.keyring.policy()));
   add("the keys were not moved to another store", CheckNotMoved(rows));
-  const std::vector<LivingMember> living = parts_.survey.Living(rows);
+  const std::vector<LivingMember> living = *parts_.survey.Living(rows);
   // SQLite files are separate by design.
   if (!parts_.sharing.is_file()) {
     const absl::Status reach = reconciler_.CheckReach(rows);

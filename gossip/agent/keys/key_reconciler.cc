@@ -253,9 +253,9 @@ TableRead KeyReconciler::ReadTable(KeyTable& table) {
 }
 
 void KeyReconciler::ObserveMembers(const KeyRows& rows) {
-  Roster::Census census;
-  write_status_.Update(parts_.hosts.Observe(rows, &census));
-  if (census.dead.empty()) parts_.ledger.OnCaughtUp(census.live.empty() && census.left.empty());
+  write_status_.Update(parts_.hosts.Observe(rows));
+  const Roster::CensusRef census = parts_.roster.Get();
+  if (census->dead.empty()) parts_.ledger.OnCaughtUp(census->live.empty() && census->left.empty());
   // If every node asked at each join, every member would answer every other. So a node asks ahead
   // of a key change only where the rows do not show who shares its store.
   const bool rows_tell = parts_.sharing.is_file() && !parts_.sharing.HasUnsure();
@@ -456,11 +456,11 @@ void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
     return row.name != node && table.Now() - row.last_seen_ms > keep_ms;
   };
   if (env_.View()->leader != node || std::ranges::none_of(rows.seen_members(), is_expired)) return;
-  const Roster::Census census = parts_.roster.Get();
-  if (!census.has_met_member) return;
+  const Roster::CensusRef census = parts_.roster.Get();
+  if (!census->has_met_member) return;
   for (const KeyMember& row : rows.seen_members()) {
     // On failure the next step tries again.
-    if (is_expired(row) && !census.Knows(row.name)) table.ForgetMember(row.name).IgnoreError();
+    if (is_expired(row) && !census->Knows(row.name)) table.ForgetMember(row.name).IgnoreError();
   }
 }
 
@@ -603,7 +603,7 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
     unmet.push_back(StateNotWritten(options_.node, reports.write_status));
   }
   if (const absl::Status damage = parts_.ledger.damage(); !damage.ok()) {
-    const std::set<std::string> dead = parts_.roster.Get().dead;
+    const std::set<std::string> dead = parts_.roster.Get()->dead;
     unmet.push_back(StateDamaged(damage, {dead.begin(), dead.end()}));
   }
   return unmet;
@@ -614,9 +614,8 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
 absl::Status KeyReconciler::CheckReach(const ClusterRows& rows,
                                        const std::vector<std::string>& skip) {
   // A member may have joined since the last step. That step reports a failed write.
-  Roster::Census census;
-  parts_.hosts.Observe(rows, &census).IgnoreError();
-  return CheckShared(rows, parts_.survey.Living(rows), parts_.hosts.Sharing(/*for_operator=*/true),
+  parts_.hosts.Observe(rows).IgnoreError();
+  return CheckShared(rows, *parts_.survey.Living(rows), parts_.hosts.Sharing(/*for_operator=*/true),
                      skip);
 }
 
@@ -667,7 +666,7 @@ bool KeyReconciler::MarkOwnRowLeft(std::chrono::milliseconds timeout) {
       TransactForValue(parts_.database, SqlMode::kRead, read, deadline);
   if (!rows.ok()) return had_other_user;
   UpdateRoster(env_, *env_.View(), &parts_.roster);
-  const std::set<std::string> live = parts_.roster.Get().live;
+  const std::set<std::string> live = parts_.roster.Get()->live;
   std::map<std::string, bool> users;
   for (const KeyMember& row : rows->members) {
     if (live.contains(row.name) && row.trouble != codes::kLeft &&

@@ -45,15 +45,15 @@ std::vector<std::string> LiveMembersWithoutSetting(const NodeView& view) {
 // those that use this one.
 std::vector<std::string> AwaitedByLockGate(const NodeView& view, const Roster& roster,
                                            const std::set<std::string>& rows) {
-  const Roster::Census census = roster.Get();
+  const Roster::CensusRef census = roster.Get();
   std::set<std::string> names = rows;
-  names.insert(census.live.begin(), census.live.end());
-  names.insert(census.dead.begin(), census.dead.end());
+  names.insert(census->live.begin(), census->live.end());
+  names.insert(census->dead.begin(), census->dead.end());
   for (const std::string& name : roster.Awaited()) names.insert(name);
   std::erase_if(names, [&](const std::string& name) {
     // A replica counts as gone once gossip calls it dead, but its row shows that it may still run.
-    const bool is_gone = census.gone.contains(name) && !rows.contains(name);
-    return is_gone || census.left.contains(name) || roster.IsEvicted(name);
+    const bool is_gone = census->gone.contains(name) && !rows.contains(name);
+    return is_gone || census->left.contains(name) || roster.IsEvicted(name);
   });
   for (const MemberInfo& member : view.members) {
     const bool is_living = IsLiving(member.state);

@@ -319,11 +319,12 @@ std::vector<HealthNote> LeaseService::Notes() const {
   std::vector<HealthNote> notes = LockAvailabilityNotes(health);
   if (health.list.voters.empty()) return notes;
   if (health.usage) notes.push_back(LockUsageNote(*health.usage));
-  Roster::Census census = options_.roster->Get();
-  if (census.is_self_ephemeral) census.ephemeral.insert(options_.name);
+  const Roster::CensusRef census = options_.roster->Get();
+  std::set<std::string> ephemeral = census->ephemeral;
+  if (census->is_self_ephemeral) ephemeral.insert(options_.name);
   // Only permanent members warn, because a cluster without any has no better list.
-  if (lease::IsMajorityIn(health.list.Names(), census.ephemeral)) {
-    notes.push_back(findings::kLockVotersEphemeral.HarmlessIf(census.is_self_ephemeral).Note());
+  if (lease::IsMajorityIn(health.list.Names(), ephemeral)) {
+    notes.push_back(findings::kLockVotersEphemeral.HarmlessIf(census->is_self_ephemeral).Note());
   }
   return notes;
 }

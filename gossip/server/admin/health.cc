@@ -1,12 +1,8 @@
 #include "gossip/server/admin/health.h"
 
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <cstdint>
-#include <iterator>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -34,26 +30,11 @@ void AddHandlers(const DaemonSnapshot& s, Notes& notes) {
   }
 }
 
-// A flapping member counts even while it is dead: its duplicate receives its probes.
 void AddDuplicateAddresses(const DaemonSnapshot& s, Notes& notes) {
-  std::vector<std::pair<Endpoint, const std::string*>> used;
-  used.reserve(s.view->members.size());
-  for (const MemberInfo& member : s.view->members) {
-    const bool counts = IsLiving(member.state) || std::ranges::count(s.flapping, member.name) > 0;
-    if (!counts || member.claims == nullptr || member.claims->addresses.empty()) continue;
-    used.emplace_back(member.claims->addresses.front(), &member.name);
-  }
-  // Any order finds duplicates, and integers compare much faster than bytes.
-  const auto address = [](const auto& entry) {
-    const auto words = std::bit_cast<std::array<uint64_t, 2>>(entry.first.ip);
-    return std::tuple(words[1], words[0], entry.first.port);
-  };
-  std::ranges::stable_sort(used, {}, address);
-  const auto first = std::ranges::adjacent_find(used, {}, address);
-  if (first == used.end()) return;
-  notes.push_back(findings::kAddressDuplicate.NoteAbout({*first->second, *std::next(first)->second},
-                                                        *first->second, *std::next(first)->second,
-                                                        ToString(first->first)));
+  const auto shared = s.notable_members->FindSharedAddress(*s.view, s.flapping);
+  if (!shared) return;
+  notes.push_back(findings::kAddressDuplicate.NoteAbout(
+      {shared->first, shared->second}, shared->first, shared->second, ToString(shared->address)));
 }
 
 // A node that has met another member stays ready, even if all others are gone. Otherwise one crash

@@ -183,7 +183,7 @@ TEST(DepartedReplicas, AreNotMissedByOneThatReturnsWithItsDirectory) {
       StartHost(world, a);
       Wait(world, 15);
       EXPECT_THAT(ListedAsDown(a), ElementsAre(b.name));
-      EXPECT_THAT(AgentOf(a).roster().Get().dead, ElementsAre(b.name));
+      EXPECT_THAT(AgentOf(a).roster().Get()->dead, ElementsAre(b.name));
     });
   }
 }
@@ -194,7 +194,7 @@ TEST(DepartedReplicas, AreNotMissedByOneThatStoppedRightAfterTheyJoined) {
     Wait(world, 25);
     Join(world);
     Host& brief = world.hosts.back();
-    while (!AgentOf(a).roster().Get().live.contains(brief.name)) world.RunUntil(world.now_ms + 20);
+    while (!AgentOf(a).roster().Get()->live.contains(brief.name)) world.RunUntil(world.now_ms + 20);
     StopCleanly(a);
     Host& successor = JoinNewHost(world);
     for (Host* host : {&b, &c, &d, &brief}) StopCleanly(*host);

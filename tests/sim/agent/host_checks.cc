@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <optional>
 #include <set>
+#include <tuple>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/pki/removal.h"
 #include "gossip/agent/diagnostics/member_health.h"
 #include "gossip/agent/enroll/group_tokens.h"
+#include "gossip/agent/hosts/roster_inputs.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/key_checks.h"
 #include "tests/sim/agent/node.h"
@@ -132,6 +134,26 @@ void CheckAdmission(World& world, const Host& issuer, const Token& token, const 
     world.Fail(absl::StrCat("readmission: ", issuer.name, " admits ", name, " with a token of ",
                             victim.name));
   }
+}
+
+void CheckAgainstScan(const SimNode& node) {
+  Roster& roster = node.agent().roster();
+  NotableMembers& notable = *node.agent().notable_members;
+  const std::shared_ptr<const NodeView> view = node.View();
+  const auto results_of = [&](const NodeView& shown) {
+    UpdateRoster(node, shown, &roster);
+    const Roster::Census census = *roster.Get();
+    return std::tuple(census.live, census.dead, census.left, census.gone, census.ephemeral,
+                      census.is_self_ephemeral, roster.Awaited(), roster.Forgotten(),
+                      roster.NamesWith(HostFate::kEvicted), notable.Troubled(shown).size(),
+                      notable.FindSharedAddress(shown, {}));
+  };
+  const auto followed = results_of(*view);
+  // A copy has no index.
+  if (results_of(NodeView(*view)) != followed) {
+    node.world().Fail(absl::StrCat("changes: ", OwnNameIn(*view), " has missed a change"));
+  }
+  results_of(*view);  // the next step follows the changes again
 }
 
 void CheckRestart(World& world, Host& host) {

@@ -36,6 +36,8 @@ std::string HealthOf(const Host& host);
 void NoteAutomaticEvictions(const SimNode& node);
 // The issuer has just admitted `name`.
 void CheckAdmission(World& world, const Host& issuer, const Token& token, const std::string& name);
+// The parts that follow the view's changes must have the results of a scan of all members.
+void CheckAgainstScan(const SimNode& node);
 // Kills and starts a settled node.
 void CheckRestart(World& world, Host& host);
 // All running nodes must have settled.

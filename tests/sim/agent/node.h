@@ -107,7 +107,8 @@ class SimNode final : public AgentEnv,
 
   std::shared_ptr<const NodeView> View() const override;
   std::map<std::string, CertificateRef> MemberCertificates() const override;
-  std::map<std::string, int64_t> EphemeralDelays() const override;
+  std::map<std::string, int64_t> EphemeralDelaysOf(
+      const std::vector<std::string>& names) const override;
   absl::Status Forget(std::string_view name) override;
   std::vector<Refusal> Refusals() const override { return refusals_; }
   void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) override;
@@ -222,6 +223,7 @@ class SimNode final : public AgentEnv,
   std::vector<std::string> contacts_;  // addresses
   std::vector<Refusal> refusals_;
   mutable std::shared_ptr<NodeView> view_;  // null: it is out of date
+  mutable std::shared_ptr<const NodeView> last_view_;
   bool is_publishing_ = false;
 
   std::string configured_cas_;

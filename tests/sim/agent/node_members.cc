@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gossip/node/view_changes.h"
 #include "sotto/coded_error.h"
 #include "tests/sim/agent/network.h"
 #include "tests/sim/agent/node.h"
@@ -23,6 +24,7 @@ void SimNode::SeeAlive(const Host& other) {
   member.heard_ms = world_.now_ms;
   if (member.certificate == other.node->certificate_) return;
   member.certificate = other.node->certificate_;
+  member.claims = std::make_shared<AliveClaims>(*member.claims);  // a renewal is a new Alive
   view_ = nullptr;
 }
 
@@ -108,6 +110,8 @@ std::shared_ptr<NodeView> SimNode::MakeView() const {
                               .configured = true,
                               .answered = members_.contains(other.index)});
   }
+  IndexView(last_view_.get(), *view);
+  last_view_ = view;
   return view;
 }
 
@@ -127,13 +131,15 @@ std::map<std::string, CertificateRef> SimNode::MemberCertificates() const {
   return certificates;
 }
 
-std::map<std::string, int64_t> SimNode::EphemeralDelays() const {
+std::map<std::string, int64_t> SimNode::EphemeralDelaysOf(
+    const std::vector<std::string>& names) const {
   std::map<std::string, int64_t> delays;
   for (const auto& [index, member] : members_) {
     const Host& host = world_.hosts[index];
     if (member.certificate) delays[host.name] = host.ephemeral_s;
   }
   delays[host_.name] = host_.ephemeral_s;
+  std::erase_if(delays, [&](const auto& one) { return !std::ranges::contains(names, one.first); });
   return delays;
 }
 

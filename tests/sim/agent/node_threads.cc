@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "tests/sim/agent/host_checks.h"
 #include "tests/sim/agent/key_checks.h"
 #include "tests/sim/agent/node.h"
 
@@ -114,6 +115,7 @@ void SimNode::Wake(Reconciler* reconciler) {
   Spawn(world_.Between(1, 20), [this, &slot] {
     slot.is_woken = false;
     if (slot.reconciler->Step()) slot.is_woken = true;
+    if (agent_ && slot.reconciler == agent_->hosts.get()) CheckAgainstScan(*this);
     After(slot.pause.count(), [&slot](SimNode& self) {
       slot.is_busy = false;
       if (slot.is_woken) self.Wake(slot.reconciler);

@@ -52,7 +52,7 @@ TEST_F(AgentScenario, ACaRotationWaitsForAHostThatAnEvictedIssuerAdmitted) {
   ASSERT_NE(host, nullptr);
   host->node = nullptr;
   world_.Wait(1'000);
-  ASSERT_FALSE(AgentOf(second_).roster().Get().Knows("late"));
+  ASSERT_FALSE(AgentOf(second_).roster().Get()->Knows("late"));
   EvictThrough(world_, second_, first_);
   world_.Wait(5'000);
   KillAndStart(second_);
@@ -79,7 +79,7 @@ TEST(CaRotation, WaitsForAHostThatJoinedAndStoppedWhileTheIssuerWasDown) {
     host->node = nullptr;
     StartHost(world, issuer);
     world.Wait(5'000);
-    ASSERT_FALSE(AgentOf(issuer).roster().Get().Knows("late"));
+    ASSERT_FALSE(AgentOf(issuer).roster().Get()->Knows("late"));
     if (evicts_other_issuer) EvictThrough(world, issuer, other);
     world.RotateCa(issuer);
     world.Wait(120'000);

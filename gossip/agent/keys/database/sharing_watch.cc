@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <functional>
+#include <ranges>
 #include <utility>
 
 #include "gossip/agent/hosts/name_cursor.h"
@@ -27,12 +29,18 @@ bool IsElsewhere(const MemberInfo& member) {
                      [](const Endpoint& at) { return IsOutsideThisMachine(ToString(at), {}); });
 }
 
+// Until a member is met, the names on disk are all that says that this store is not shared.
+bool NoLongerCounts(const Roster::CensusRef& census, const std::string& name) {
+  return census != nullptr &&
+         (census->gone.contains(name) || (census->has_met_member && !census->Knows(name)));
+}
+
 // Rows of others: they share this store, or it is a copy of theirs.
 bool HasOthers(const KeyRows& rows, const NodeView& view,
                const std::function<bool(const std::string&)>& counts) {
-  const auto self = std::ranges::find(view.members, true, &MemberInfo::is_self);
+  const MemberInfo* self = SelfIn(view);
   return std::ranges::any_of(rows.seen_members(), [&](const KeyMember& row) {
-    return self != view.members.end() && row.name != self->name && counts(row.name);
+    return self != nullptr && row.name != self->name && counts(row.name);
   });
 }
 
@@ -89,7 +97,8 @@ std::vector<SeenMember> SharingWatch::JudgeMembers(const NodeView& view, const K
         row.has_value() ? LastRead{member.incarnation.boot_number(), Judge(member, *row, now_ms)}
                         : last.mapped();
     seen.push_back({member.name, member.state, read.row});
-    if (!is_file()) last_reads_.emplace_hint(last_reads_.end(), member.name, read);
+    if (is_file() && read.row == RowSays::kNone) continue;
+    last_reads_.emplace_hint(last_reads_.end(), member.name, read);
   }
   // Pages do not show that a row was deleted.
   if (!rows.has_all_members()) {
@@ -159,22 +168,52 @@ void SharingWatch::NoteBoots(const NodeView& view) {
   }
 }
 
+// Whether a row that was read says something else than at the last read.
+bool SharingWatch::HasNewJudgement(const NodeView& view, const KeyRows& rows,
+                                   int64_t now_ms) const {
+  const auto differs = [&](const std::string& name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    const MemberInfo* member = view.Find(name);
+    const std::optional<const KeyMember*> row = rows.LookUpMember(name);
+    if (member == nullptr || member->is_self || !row.has_value()) return false;
+    const RowSays says = Judge(*member, *row, now_ms);
+    const auto last = last_reads_.find(name);
+    if (last == last_reads_.end()) return !is_file() || says != RowSays::kNone;
+    return last->second.row != says || last->second.boot != member->incarnation.boot_number();
+  };
+  if (std::ranges::any_of(rows.seen_members(), differs, &KeyMember::name)) return true;
+  if (!rows.has_all_members()) return std::ranges::any_of(rows.asked_names(), differs);
+  if (is_file()) return std::ranges::any_of(std::views::keys(last_reads_), differs);
+  return std::ranges::any_of(view.members, differs, &MemberInfo::name);
+}
+
 absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
-                                const std::function<bool(const std::string&)>& is_gone) {
+                                const Roster::CensusRef& census) {
   if (!is_kept()) return absl::OkStatus();
   const MutexLock lock(mutex_);
   first_rows_.Note(rows);
-  NoteBoots(view);
-  std::vector<SeenMember> seen = JudgeMembers(view, rows, now_ms);
-  // Whoever is in the list was learned from others since this start.
-  reached_ = reached_ || !seen.empty();
-  const auto counts = [&](const std::string& name) { return !is_gone || !is_gone(name); };
+  const auto counts = [&](const std::string& name) { return !NoLongerCounts(census, name); };
   has_other_rows_ = HasOthers(rows, view, counts) || (has_other_rows_ && !rows.has_all_members());
   has_contacts_ =
       std::ranges::any_of(options_.known, counts) || has_other_rows_ ||
       std::any_of(view.contacts.begin(), view.contacts.end(), [&](const auto& contact) {
         return contact.configured && !contact.is_self && !IsOwnAddress(contact.address, view);
       });
+  if (cursor_.IsAt(view) && census == census_ && known_.empty() &&
+      !HasNewJudgement(view, rows, now_ms)) {
+    return absl::OkStatus();
+  }
+  cursor_.Advance(view);
+  census_ = census;
+  absl::Status status = NoteMembers(view, rows, now_ms);
+  if (!status.ok()) cursor_.Reset();
+  return status;
+}
+
+absl::Status SharingWatch::NoteMembers(const NodeView& view, const KeyRows& rows, int64_t now_ms) {
+  NoteBoots(view);
+  std::vector<SeenMember> seen = JudgeMembers(view, rows, now_ms);
+  // Whoever is in the list was learned from others since this start.
+  reached_ = reached_ || !seen.empty();
   for (const SeenMember& member : seen) known_.erase(member.name);
   for (const std::string& name : std::exchange(known_, {})) {
     if (const std::optional<const KeyMember*> row = rows.LookUpMember(name); row.has_value()) {
@@ -185,13 +224,10 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
     }
   }
   std::set<std::string> apart = apart_.names();
-  if (is_gone) {
-    std::erase_if(seen, [&](const SeenMember& member) { return is_gone(member.name); });
-    for (auto* names : {&apart, &programs_, &readers_, &takers_}) {
-      std::erase_if(*names, is_gone);
-    }
-    std::erase_if(answered_, [&](const auto& member) { return is_gone(member.first); });
-  }
+  const auto is_gone = std::bind_front(NoLongerCounts, census_);
+  std::erase_if(seen, [&](const SeenMember& member) { return is_gone(member.name); });
+  for (auto* names : {&apart, &programs_, &readers_, &takers_}) std::erase_if(*names, is_gone);
+  std::erase_if(answered_, [&](const auto& member) { return is_gone(member.first); });
   // On a server nobody waits for who has gone.
   unsure_ = StillUnsure(is_file() ? unsure_ : std::set<std::string>(), seen);
   UpdateToAsk(seen);
@@ -216,6 +252,7 @@ bool SharingWatch::WantsAnswers(int64_t now_ms) {
 
 void SharingWatch::NoteAnswer(const std::string& name, const KeyClaim* claim) {
   const MutexLock lock(mutex_);
+  cursor_.Reset();
   if (const auto asked = to_ask_.find(name); asked != to_ask_.end()) {
     asked->second.at_ms += kAskAgainMs;
   }
@@ -246,6 +283,7 @@ bool SharingWatch::MayRecord(const KeyMember& row) const {
 
 bool SharingWatch::Forget(std::string_view name) {
   const MutexLock lock(mutex_);
+  cursor_.Reset();
   unsure_.erase(std::string(name));
   std::set<std::string> names = apart_.names();
   const bool was_apart = names.erase(std::string(name)) > 0;
@@ -262,6 +300,21 @@ StoreSharing SharingWatch::Get() const {
     if (!answered_.contains(name)) sharing.takers.insert(sharing.takers.end(), name);
   }
   return sharing;
+}
+
+std::set<std::string> SharingWatch::Apart() const {
+  const MutexLock lock(mutex_);
+  return apart_.names();
+}
+
+std::set<std::string> SharingWatch::Programs() const {
+  const MutexLock lock(mutex_);
+  return programs_;
+}
+
+bool SharingWatch::AwaitsContacts() const {
+  const MutexLock lock(mutex_);
+  return has_contacts_ && !reached_;
 }
 
 absl::Status SharingWatch::damage() const {

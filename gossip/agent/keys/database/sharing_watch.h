@@ -11,7 +11,6 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -20,11 +19,13 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/agent/hosts/roster.h"
 #include "gossip/agent/keys/database/database_mode.h"
 #include "gossip/agent/keys/database/key_apart.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
 #include "gossip/agent/keys/rotation/rotation_plan.h"
 #include "gossip/base/mutex.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/node.h"
 #include "store/tables/key_rows.h"
 
@@ -43,9 +44,10 @@ class SharingWatch {
 
   // Takes in what the node sees, with the rows of the same moment. What is new is durable on
   // return, or STATE_UNWRITABLE, and counts all the same.
-  // `is_gone`: whether a name no longer counts as a member (roster.h); null: all count.
+  // `census` says which names no longer count as members; null: all count.
+  // It does no work for each member unless the members, the census or a row's meaning has changed.
   absl::Status Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
-                    const std::function<bool(const std::string&)>& is_gone = nullptr);
+                    const Roster::CensusRef& census = nullptr);
   // The members whose rows the next Note should include, if it does not get all rows.
   struct WantedRows {
     std::vector<std::string> unread;    // joined or restarted since their row was read
@@ -74,6 +76,10 @@ class SharingWatch {
   absl::Status damage() const;
   bool HasUnsure() const;
   bool IsApart(const std::string& name) const;
+  // These three are parts of Get, and much cheaper in a large cluster.
+  std::set<std::string> Apart() const;
+  std::set<std::string> Programs() const;
+  bool AwaitsContacts() const;  // it has contacts, and has reached no member
   // For what happens by itself. Without the roster's counts (KeyHosts::Sharing).
   StoreSharing Get() const;
   // For what an operator orders: on a server, which may well be that of all, no row is waited for.
@@ -94,6 +100,10 @@ class SharingWatch {
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::vector<SeenMember> JudgeMembers(const NodeView& view, const KeyRows& rows, int64_t now_ms)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool HasNewJudgement(const NodeView& view, const KeyRows& rows, int64_t now_ms) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status NoteMembers(const NodeView& view, const KeyRows& rows, int64_t now_ms)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool Counts(const SeenMember& member) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void UpdateToAsk(const std::vector<SeenMember>& seen) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void NoteBoots(const NodeView& view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -104,7 +114,10 @@ class SharingWatch {
   KeyApart apart_ ABSL_GUARDED_BY(mutex_);
   FirstRows first_rows_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, LastRead> last_reads_
-      ABSL_GUARDED_BY(mutex_);  // of the members in the view; only on a server
+      ABSL_GUARDED_BY(mutex_);  // of the members in the view; with a file, only of those with a row
+  // What the last NoteMembers saw. The cursor is reset when another call changes its inputs.
+  ViewCursor cursor_ ABSL_GUARDED_BY(mutex_);
+  Roster::CensusRef census_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> unsure_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> known_
       ABSL_GUARDED_BY(mutex_);  // members of before that no look has judged yet

@@ -86,7 +86,7 @@ std::vector<std::string> StoreProbe::Doubtful(const KeyRows& rows, bool with_opt
   std::vector<std::string> names;
   if (parts_.sharing.is_file() || rows.active() == nullptr || !rows.moved_to.empty()) return names;
   const StoreSharing sharing = parts_.sharing.Get();
-  for (const LivingMember& member : parts_.survey.Living(rows)) {
+  for (const auto living = parts_.survey.Living(rows); const LivingMember& member : *living) {
     const std::string& name = member.name;
     if (name == parts_.settings.node || sharing.programs.contains(name)) continue;
     const bool seems_apart =
@@ -109,7 +109,7 @@ bool StoreProbe::Admit(const std::vector<std::string>& names, AgentEnv::Answers 
   const absl::StatusOr<KeyRows> rows = table.ReadWith(passed);
   if (!rows.ok() || rows->active() == nullptr) return false;
   // A member that has left meanwhile must not get its row back.
-  for (const LivingMember& member : parts_.survey.Living(*rows)) {
+  for (const auto living = parts_.survey.Living(*rows); const LivingMember& member : *living) {
     if (!passed.names.contains(member.name)) continue;
     if (rows->LookUpMember(member.name).value_or(nullptr) == nullptr &&
         !table.Acknowledge({member.name, member.held, member.sealing, "", table.Now()}).ok()) {

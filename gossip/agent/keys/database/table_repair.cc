@@ -32,9 +32,9 @@ constexpr uint64_t kHeldAfterOwnerCheck = 1;
 
 bool IsFromOwnHost(const KeyMember& row, const Roster& roster) {
   if (row.held == kHeldAfterOwnerCheck) return true;
-  const Roster::Census census = roster.Get();
+  const Roster::CensusRef census = roster.Get();
   // A live member has a key, so a row without one is from a stranger with the same name.
-  return census.Knows(row.name) && (row.held || !census.live.contains(row.name));
+  return census->Knows(row.name) && (row.held || !census->live.contains(row.name));
 }
 
 // Whether `held` can be written without giving a key two generations, or a generation two keys.
@@ -221,7 +221,7 @@ bool TableRepair::LeaveForeignRow(const KeyRows& rows, KeyTable& table) {
 
 // A minority repairs too, only later. The other hosts may be unable to start until it does.
 int64_t TableRepair::DelayMs(Fault fault, const TableRead& look) const {
-  const size_t rank = RankAmong(parts_.survey.Living(look.rows), parts_.settings.node);
+  const size_t rank = RankAmong(*parts_.survey.Living(look.rows), parts_.settings.node);
   const bool is_clear = fault == Fault::kBehind && !look.status.ok();
   const bool is_informed = parts_.hosts.SeesMajority() && IsActiveKeyStored(parts_.keyring.ring());
   return kRepairTurnMs * std::min<int64_t>(static_cast<int64_t>(rank), 4) +

@@ -15,12 +15,11 @@ std::optional<uint64_t> GenerationHere(const KeyRows& rows, KeyId id) {
 
 }  // namespace
 
-KeyAnswers FreshAnswers(const KeyAnswers& answers, int64_t now_ms) {
-  KeyAnswers fresh = answers;
-  std::erase_if(fresh, [now_ms](const auto& answer) {
+KeyAnswers FreshAnswers(KeyAnswers answers, int64_t now_ms) {
+  std::erase_if(answers, [now_ms](const auto& answer) {
     return std::abs(now_ms - answer.second.at_ms) >= kKeyAnswerFreshMs;
   });
-  return fresh;
+  return answers;
 }
 
 std::vector<LivingMember> WithAnswers(const std::vector<std::string>& living, const KeyRows& rows,

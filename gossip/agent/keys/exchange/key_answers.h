@@ -27,7 +27,7 @@ struct KeyAnswer {
 };
 using KeyAnswers = std::map<std::string, KeyAnswer>;  // by the member's name
 
-KeyAnswers FreshAnswers(const KeyAnswers& answers, int64_t now_ms);
+KeyAnswers FreshAnswers(KeyAnswers answers, int64_t now_ms);
 
 // The members `living` with what the fresh of their answers say that they hold and seal with;
 // `self`, one of them, holds `own`.

@@ -158,7 +158,7 @@ bool KeyGossip::OnKeyTold(KeyId id, std::string_view member) {
     return false;
   parts_.removals.OnAnnounced(id, member);
   // In a larger cluster, AnswerHeld chooses the member to connect to.
-  const bool fetches_now = parts_.roster.Get().live.size() <= kAllFetchFromSenderMax;
+  const bool fetches_now = parts_.roster.Get()->live.size() <= kAllFetchFromSenderMax;
   const MutexLock lock(mutex_);
   wanted_id_ = id;
   return fetches_now;
@@ -271,7 +271,7 @@ bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
   const bool is_own = query.from == parts_.settings.node;
   if (!is_own) NotePolicy(query, asked);
   const bool is_done = IsDone(asked);
-  const int64_t hold_ms = is_done ? 0 : FetchTime(parts_.roster.Get().live.size()).millis();
+  const int64_t hold_ms = is_done ? 0 : FetchTime(parts_.roster.Get()->live.size()).millis();
   const int64_t now_ms = parts_.env.SteadyMs();
   const MutexLock lock(mutex_);
   if (!is_own) {
@@ -301,7 +301,7 @@ void KeyGossip::AnswerHeld() {
   for (Held& one : held) {
     const bool is_done = IsDone(one.query);
     if (!is_done && one.from != parts_.settings.node && NeedsMember(one.query)) {
-      parts_.env.SyncSoon(ChooseSource(parts_.roster.Get().live, one.from));
+      parts_.env.SyncSoon(ChooseSource(parts_.roster.Get()->live, one.from));
     }
     if (is_done || parts_.env.SteadyMs() >= one.until_ms) {
       parts_.env.Answer(one.id,

@@ -73,18 +73,16 @@ bool KeyRemovals::ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTabl
   if (row->state == KeyState::kPrepared && may_abandon && !is_in_use) {
     removal->is_abandoned = true;
     // On failure the next step tries again.
-    table.Remove({row->generation, {}, kActorMember, parts_.sharing.Get().apart}).IgnoreError();
+    table.Remove({row->generation, {}, kActorMember, parts_.sharing.Apart()}).IgnoreError();
     parts_.scheduler.Wake(KeyWake::kNow);
     return false;
   }
   // The removal would lock out a host that is down. That takes an operator's command here.
-  if (!removal->is_abandoned && !parts_.roster.Get().dead.empty()) return false;
+  if (!removal->is_abandoned && !parts_.roster.Get()->dead.empty()) return false;
   if (row->state == KeyState::kRetired && IsLargeCluster(*parts_.env.View())) {
     // The sender has asked all members. A query from every member would overload the cluster.
-    const absl::Status removed = table.Remove({row->generation,
-                                               {},
-                                               absl::StrCat("order (", removal->by, ")"),
-                                               parts_.sharing.Get().apart});
+    const absl::Status removed = table.Remove(
+        {row->generation, {}, absl::StrCat("order (", removal->by, ")"), parts_.sharing.Apart()});
     // On failure the next step tries again.
     if (removed.ok()) parts_.scheduler.Wake(KeyWake::kNow);
   } else if (row->state == KeyState::kRetired) {

@@ -34,7 +34,7 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   const KeyLabels labels = parts_.ledger.labels();
   if (!labels.leaks.empty()) query.orders_digest = labels.LeakDigest();
   const std::shared_ptr<const NodeView> view = parts_.env.View();
-  const std::set<std::string> programs = parts_.sharing.Get().programs;
+  const std::set<std::string> programs = parts_.sharing.Programs();
   const int64_t now_ms = parts_.env.SteadyMs();
   const MutexLock lock(mutex_);
   const int64_t age_ms = now_ms - activated_ms_;
@@ -208,8 +208,8 @@ void KeySurvey::OnEnd(uint64_t number) {
     open_.erase(number);
     // This bounds both maps, because only a live member can answer, and only an open query.
     const int64_t now_ms = parts_.env.UnixMs();
-    answers_ = FreshAnswers(answers_, now_ms);
-    unrecorded_ = FreshAnswers(unrecorded_, now_ms);
+    answers_ = FreshAnswers(std::move(answers_), now_ms);
+    unrecorded_ = FreshAnswers(std::move(unrecorded_), now_ms);
   }
   parts_.scheduler.Wake(KeyWake::kNow);
 }
@@ -219,13 +219,23 @@ KeyAnswers KeySurvey::Answers() const {
   return FreshAnswers(answers_, parts_.env.UnixMs());
 }
 
-std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
+std::shared_ptr<const std::vector<LivingMember>> KeySurvey::Living(const KeyRows& rows) const {
   const std::shared_ptr<const NodeView> view = parts_.env.View();
-  const std::set<std::string> gone = parts_.roster.Gone();
-  const std::vector<std::string> living =
-      NamesOfLive(*view, [&](const MemberInfo& member) { return !gone.contains(member.name); });
-  return WithAnswers(living, rows, Answers(), parts_.settings.node,
-                     parts_.keyring.NewestInstalled());
+  const Roster::CensusRef census = parts_.roster.Get();
+  const uint64_t own = parts_.keyring.NewestInstalled();
+  const MutexLock lock(mutex_);
+  answers_ = FreshAnswers(std::move(answers_), parts_.env.UnixMs());
+  if (answers_.empty() && quiet_.cursor.IsAt(*view) && quiet_.census == census && quiet_.own == own)
+    return quiet_.living;
+  const std::vector<std::string> names =
+      NamesOfLive(*view, [&](const MemberInfo& one) { return !census->gone.contains(one.name); });
+  auto living = std::make_shared<const std::vector<LivingMember>>(
+      WithAnswers(names, rows, answers_, parts_.settings.node, own));
+  if (answers_.empty()) {
+    quiet_ = {.census = census, .own = own, .living = living};
+    quiet_.cursor.Advance(*view);
+  }
+  return living;
 }
 
 bool KeySurvey::HasAnswersToRecord() const {

@@ -25,6 +25,7 @@
 #include "gossip/agent/keys/scheduling/key_scheduler.h"
 #include "gossip/agent/keys/status_log.h"
 #include "gossip/base/mutex.h"
+#include "gossip/node/view_changes.h"
 
 namespace sotto {
 
@@ -71,14 +72,22 @@ class KeySurvey {
 
   // The answers of the last 15 s.
   KeyAnswers Answers() const;
-  // The live members, with what they answered.
-  std::vector<LivingMember> Living(const KeyRows& rows) const;
+  // The live members, sorted by name, with what they answered.
+  std::shared_ptr<const std::vector<LivingMember>> Living(const KeyRows& rows) const;
   // Writes new answers into the rows of members that share the table but could not write it.
   // Returns whether a row changed.
   bool RecordAnswers(const ClusterRows& rows, KeyTable& table);
   bool HasAnswersToRecord() const;
 
  private:
+  // The last result of Living while there were no answers, and what it depends on.
+  struct QuietMembers {
+    ViewCursor cursor{};
+    Roster::CensusRef census;
+    uint64_t own = 0;
+    std::shared_ptr<const std::vector<LivingMember>> living;
+  };
+
   struct Open {
     std::string payload;
     std::vector<std::string> names;
@@ -100,7 +109,8 @@ class KeySurvey {
   const Parts parts_;
   const std::shared_ptr<Receiver> receiver_ = std::make_shared<Receiver>(this);
   mutable Mutex mutex_;
-  KeyAnswers answers_ ABSL_GUARDED_BY(mutex_);
+  mutable KeyAnswers answers_ ABSL_GUARDED_BY(mutex_);  // Living removes the old ones
+  mutable QuietMembers quiet_ ABSL_GUARDED_BY(mutex_);
   KeyAnswers unrecorded_ ABSL_GUARDED_BY(mutex_);
   std::map<uint64_t, Open> open_ ABSL_GUARDED_BY(mutex_);
   uint64_t last_number_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -42,7 +42,7 @@ bool SharedRowReports::Counts(const NodeView& view, const std::string& host) con
   if (member != view.members.end() && IsLimitedMember(view, *member)) return false;
   const std::optional<HostStatus> status = parts_.roster.StatusOf(host);
   if (status && status->kind == HostStatus::kForgotten) return false;
-  return !IsRevoked(parts_.roster.FateOf(host)) && !parts_.roster.Gone().contains(host);
+  return !IsRevoked(parts_.roster.FateOf(host)) && !parts_.roster.Get()->gone.contains(host);
 }
 
 std::map<std::string, int64_t> SharedRowReports::Update(

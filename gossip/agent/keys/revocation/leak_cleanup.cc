@@ -64,11 +64,12 @@ std::set<std::string> LeakCleanup::DownAnywhere(const ClusterRows& rows) const {
   const std::vector<std::string> own = parts_.hosts.Down(rows);
   std::set<std::string> down = parts_.roster.Inherited();
   down.insert(own.begin(), own.end());
-  const Roster::Census census = parts_.roster.Get();
+  const Roster::CensusRef census = parts_.roster.Get();
   for (const auto& [member, answer] : parts_.survey.Answers()) {
     for (const std::string& name : answer.claim.down) {
-      const bool is_gone = census.gone.contains(name) && !IsRevoked(parts_.roster.FateOf(name));
-      const bool is_settled = is_gone || census.live.contains(name) || name == parts_.settings.node;
+      const bool is_gone = census->gone.contains(name) && !IsRevoked(parts_.roster.FateOf(name));
+      const bool is_settled =
+          is_gone || census->live.contains(name) || name == parts_.settings.node;
       if (!is_settled) down.insert(name);
     }
   }
@@ -111,7 +112,8 @@ std::vector<std::string> LeakCleanup::Needing(const ClusterRows& rows) const {
     return row != nullptr && row->sealing && is_safe(rows.Find(*row->sealing));
   };
   std::set<std::string> known = WouldLockOut(rows);
-  for (LivingMember& member : parts_.survey.Living(rows)) known.insert(std::move(member.name));
+  for (const auto living = parts_.survey.Living(rows); const LivingMember& member : *living)
+    known.insert(member.name);
   std::vector<std::string> names(known.begin(), known.end());
   const std::optional<std::set<std::string>> lock_out = parts_.ledger.LockOutConsent();
   std::erase_if(names, [&](const std::string& name) {
@@ -125,17 +127,18 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
   const uint64_t digest = parts_.ledger.marks().LeakDigest();
   const uint64_t orders = parts_.ledger.labels().LeakDigest();
   const KeyAnswers answers = parts_.survey.Answers();
-  const std::set<std::string> programs = parts_.sharing.Get().programs;
+  const std::set<std::string> programs = parts_.sharing.Programs();
   const std::shared_ptr<const NodeView> view = parts_.env.View();
   std::set<std::string_view> unable;
   for (const MemberInfo& member : view->members) {
     if (!HasRequiredCapabilities(member)) unable.insert(member.name);
   }
   std::set<std::string> asked;
-  for (LivingMember& member : parts_.survey.Living(rows)) asked.insert(std::move(member.name));
+  for (const auto living = parts_.survey.Living(rows); const LivingMember& member : *living)
+    asked.insert(member.name);
   std::vector<std::string> down = parts_.hosts.Down(rows);
   // A member that has left and shares the database finds the order there if it returns.
-  const std::set<std::string> left = parts_.roster.Get().left;
+  const std::set<std::string> left = parts_.roster.Get()->left;
   const std::set<std::string> in_database = InDatabase(rows);
   std::erase_if(down, [&](const std::string& name) {
     return left.contains(name) && in_database.contains(name);
@@ -202,7 +205,7 @@ bool LeakCleanup::Finish(const KeyRows& rows, const ClusterRows* all) {
     if (all != nullptr) Inform(*all, lasted_ms);
     return true;
   }
-  const size_t rank = RankAmong(parts_.survey.Living(rows), parts_.settings.node);
+  const size_t rank = RankAmong(*parts_.survey.Living(rows), parts_.settings.node);
   if (lasted_ms <
       (is_ordered_here ? MemberWaitMs(parts_.env, kInFlightWaitMs, 1) : TakeOverDelayMs(rank))) {
     parts_.scheduler.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
@@ -229,7 +232,7 @@ void LeakCleanup::OrderOrAsk(const std::set<LeakId>& open, const std::set<KeyId>
 
 void LeakCleanup::Inform(const ClusterRows& rows, int64_t lasted_ms) {
   const std::vector<std::string> open = Unconfirmed(rows);
-  const std::set<std::string> live = parts_.roster.Get().live;
+  const std::set<std::string> live = parts_.roster.Get()->live;
   const auto is_live = [&](const std::string& name) { return live.contains(name); };
   if (std::any_of(open.begin(), open.end(), is_live)) {
     parts_.survey.AskPaced(parts_.survey.QueryFor(rows), lasted_ms);
@@ -245,7 +248,7 @@ void LeakCleanup::Inform(const ClusterRows& rows, int64_t lasted_ms) {
 
 void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
                         const ClusterRows& rows) {
-  std::set<std::string> known = parts_.roster.Get().live;
+  std::set<std::string> known = parts_.roster.Get()->live;
   const std::set<std::string> in_database = InDatabase(rows);
   for (std::string& name : parts_.hosts.Down(rows)) {
     // A host that shares the database server finds the order there when it returns.

@@ -49,7 +49,7 @@ bool HasExpiredStaleKey(const KeyRows& rows, const KeyLedger& ledger, int64_t no
 // Whether every other member encrypts with this key. Programs that manage their own do not count.
 bool AllEncryptWith(const KeyRow& key, const std::vector<LivingMember>& living,
                     const RotationDriver::Parts& parts) {
-  const std::set<std::string> programs = parts.sharing.Get().programs;
+  const std::set<std::string> programs = parts.sharing.Programs();
   return std::ranges::all_of(living, [&](const LivingMember& one) {
     return one.sealing == key.generation || one.name == parts.settings.node ||
            programs.contains(one.name);
@@ -138,8 +138,8 @@ std::string RemovalActor(const RotationDriver::Parts& parts, KeyId id) {
 }  // namespace
 
 size_t RankAmong(const std::vector<LivingMember>& living, const std::string& self) {
-  return static_cast<size_t>(std::count_if(
-      living.begin(), living.end(), [&](const LivingMember& one) { return one.name < self; }));
+  return static_cast<size_t>(std::ranges::lower_bound(living, self, {}, &LivingMember::name) -
+                             living.begin());
 }
 
 // Even the leader waits, because the node that took the operator's command usually does the work.
@@ -149,7 +149,8 @@ int64_t TakeOverDelayMs(size_t rank) {
 }
 
 std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTable& table) {
-  const std::vector<LivingMember> living = parts_.survey.Living(rows);
+  const auto members = parts_.survey.Living(rows);
+  const std::vector<LivingMember>& living = *members;
   NoteMembers(living);
   Follow(rows, living, table);
   Announce(rows, living);
@@ -192,7 +193,7 @@ std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTa
 bool RotationDriver::NeedsAllMembers(const KeyRows& rows) {
   if (rows.active() == nullptr) return false;
   if (IsUpcomingKeyInUse(rows, parts_.keyring.ring().sealing, parts_.gossip.reports())) return true;
-  const size_t rank = RankAmong(parts_.survey.Living(rows), parts_.settings.node);
+  const size_t rank = RankAmong(*parts_.survey.Living(rows), parts_.settings.node);
   if (!WhyReplace(rows).empty()) return IsTurnToReplace(rows, rank);
   stale_.Reset();
   const KeyRow* next = rows.next();
@@ -206,7 +207,8 @@ bool RotationDriver::NeedsAllMembers(const KeyRows& rows) {
 }
 
 RotationPlan RotationDriver::StandBy(const KeyRows& rows) {
-  const std::vector<LivingMember> living = parts_.survey.Living(rows);
+  const auto members = parts_.survey.Living(rows);
+  const std::vector<LivingMember>& living = *members;
   NoteMembers(living);
   Announce(rows, living);
   has_asked_first_ = has_asked_for_schedule_ = false;
@@ -555,7 +557,7 @@ absl::Status RotationDriver::RemoveSpareKey(KeyTable& table, const std::string& 
   if (CheckRoom(rows).ok() || rows.next() != nullptr) return absl::OkStatus();
   const std::set<std::string> uncounted = parts_.hosts.Uncounted(rows);
   rows.DropMembers(uncounted);
-  SOTTO_ASSIGN_OR_RETURN(const KeyRow* spare, FindSpareKey(rows, parts_.survey.Living(rows)));
+  SOTTO_ASSIGN_OR_RETURN(const KeyRow* spare, FindSpareKey(rows, *parts_.survey.Living(rows)));
   SOTTO_RETURN_IF_ERROR(table.Remove({spare->generation, {}, actor, uncounted}));
   parts_.env.Log({LogLevel::kInfo,
                   "key_removed",
@@ -640,7 +642,7 @@ absl::Status RotationDriver::PlanForCommand(const ClusterRows& rows,
   params->replaces = newest->id;
   params->makes_room = params->is_urgent = true;
   const StoreSharing sharing = parts_.hosts.Sharing(/*for_operator=*/true);
-  return PlanReplacement(rows, parts_.survey.Living(rows), sharing, skip, {}).blocked;
+  return PlanReplacement(rows, *parts_.survey.Living(rows), sharing, skip, {}).blocked;
 }
 
 absl::Status RotationDriver::Rehearse(KeyTable& table, bool replaces,
@@ -660,7 +662,7 @@ absl::Status RotationDriver::Rehearse(KeyTable& table, bool replaces,
   // AddKey imports a key from the Systems row, and removes a spare key from a full table.
   if (has_passed || ErrorCode(status) == codes::kRowChanged) return absl::OkStatus();
   if (ErrorCode(status) != codes::kKeyRingFull) return status;
-  return FindSpareKey(rows, parts_.survey.Living(rows)).status();
+  return FindSpareKey(rows, *parts_.survey.Living(rows)).status();
 }
 
 absl::Status RotationDriver::DoStep(const RotationPlan& plan, const ClusterRows& rows,
@@ -692,7 +694,7 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const ClusterRows&
     SOTTO_RETURN_IF_ERROR(table.Remove({generation,
                                         {},
                                         RemovalActor(parts_, rows.Find(generation)->id),
-                                        parts_.sharing.Get().apart,
+                                        parts_.sharing.Apart(),
                                         /*is_forced=*/true}));
     if (parts_.sharing.mode() != DatabaseMode::kSeparate)
       parts_.survey.Ask({generation});  // wakes the members that share the table

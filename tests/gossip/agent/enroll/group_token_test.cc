@@ -199,16 +199,17 @@ TEST_F(GroupTest, AHostWithAnUnknownPreviousKeyCostsNoEviction) {
 
 TEST_F(GroupTest, WithoutGroupTokensLiveMembersAreReportedAsPermanent) {
   const Host host = Launch(Invite(), "web-1");
-  EXPECT_EQ(EphemeralDelays(*node_), (std::map<std::string, int64_t>{{"gw-1", 0}, {"web-1", 0}}));
+  EXPECT_EQ(EphemeralDelays(*node_, {"gw-1", "web-1"}),
+            (std::map<std::string, int64_t>{{"gw-1", 0}, {"web-1", 0}}));
 }
 
 TEST_F(GroupTest, TheNameOfAnIssuerIsNeverReused) {
   const InviteToken token = Invite({.group = "web", .ephemeral_s = 60});
   Host host = Launch(token, "web-1");
-  EXPECT_EQ(EphemeralDelays(*node_)["web-1"], 60);
+  EXPECT_EQ(EphemeralDelays(*node_, {"web-1"})["web-1"], 60);
   ListAsIssuer("web-1", AdmittedMs(*host.certificate()));
   ListAsIssuer("gw-7", 1);
-  EXPECT_EQ(EphemeralDelays(*node_)["web-1"], 0);
+  EXPECT_EQ(EphemeralDelays(*node_, {"web-1"})["web-1"], 0);
   Leave(&host, "web-1");
   for (const char* name : {"web-1", "gw-7"}) EXPECT_THAT(Ask(token, name), HasCode("NAME_TAKEN"));
 }
@@ -309,7 +310,7 @@ TEST_F(GroupTest, TheEphemeralMarkSurvivesARenewal) {
   EXPECT_GT(used_ms, 0);
   const GroupMark mark{"web", TokenIdOf(token), 600, false, used_ms};
   EXPECT_EQ(GroupMarkOf(*host.certificate()), mark);
-  EXPECT_TRUE(Eventually([&] { return EphemeralDelays(*host.node)["web-1"] == 600; }));
+  EXPECT_TRUE(Eventually([&] { return EphemeralDelays(*host.node, {"web-1"})["web-1"] == 600; }));
   const auto renewed = Issuer::Open(folder_.path())
                            ->Renew({kCluster, CertificateRole::kNode, "web-1"}, *host.certificate(),
                                    *CreateCertificateRequest(NewKey()));

@@ -52,7 +52,9 @@ class FakeNode : public AgentEnv {
   bool IsResponsive() const override { return true; }
   TrustStoreRef Trust() const override { return nullptr; }
   std::map<std::string, CertificateRef> MemberCertificates() const override { return {}; }
-  std::map<std::string, int64_t> EphemeralDelays() const override { return delays_s; }
+  std::map<std::string, int64_t> EphemeralDelaysOf(const std::vector<std::string>&) const override {
+    return delays_s;
+  }
   absl::Status Forget(std::string_view member) override {
     table.at(std::string(member)).state = MemberState::kForgotten;
     return absl::OkStatus();
@@ -332,7 +334,7 @@ TEST_F(KnownHostsTest, ANewNodeListsADeadHostButDoesNotCountIt) {
   newcomer.Restart();
   EXPECT_THAT(newcomer.Dead(), ElementsAre("x"));
   EXPECT_THAT(newcomer.missing, IsEmpty());
-  EXPECT_FALSE(newcomer.roster->Get().Knows("x"));
+  EXPECT_FALSE(newcomer.roster->Get()->Knows("x"));
   a_.hosts->AnnounceForgotten("x");
   EXPECT_THAT(newcomer.Dead(), IsEmpty());
 }
@@ -417,7 +419,7 @@ TEST_F(HostFateTest, TheNameOfAReplacedHostStaysListed) {
   a_.See("x", kDead);
   a_.RunFor(20);
   EXPECT_EQ(a_.table["x"].state, kDead);
-  EXPECT_THAT(a_.roster->Gone(), IsEmpty());
+  EXPECT_THAT(a_.roster->Get()->gone, IsEmpty());
 }
 
 TEST_F(KnownHostsTest, AnOutdatedRosterDoesNotSpread) {
@@ -456,7 +458,7 @@ TEST_F(KnownHostsTest, AHostThatLeftMeanwhileIsNotDead) {
   RestartA();
   a_.RunFor(20);
   EXPECT_THAT(a_.Dead(), IsEmpty());
-  EXPECT_THAT(a_.roster->Get().left, ElementsAre("x"));
+  EXPECT_THAT(a_.roster->Get()->left, ElementsAre("x"));
 }
 
 TEST_F(KnownHostsTest, AHostThatTheOthersDroppedLongAgoIsNotDead) {
@@ -483,7 +485,7 @@ TEST_F(KnownHostsTest, ForgetReachesANodeThatWasDown) {
   b_.Restart();
   RestartA();
   EXPECT_THAT(a_.Dead(), IsEmpty());
-  EXPECT_FALSE(a_.roster->Get().Knows("x"));
+  EXPECT_FALSE(a_.roster->Get()->Knows("x"));
   EXPECT_THAT(a_.forgotten, ElementsAre("x"));
   EXPECT_THAT(a_.StoredPeers(), ElementsAre("b"));
 }
@@ -492,7 +494,7 @@ TEST_F(KnownHostsTest, ForgetCrossesAHealedPartition) {
   for (FakeNode* node : {&a_, &b_}) node->See("x", kDead);
   b_.See("a", kDead);
   b_.See("x", MemberState::kForgotten);
-  EXPECT_TRUE(a_.roster->Get().Knows("x"));
+  EXPECT_TRUE(a_.roster->Get()->Knows("x"));
   b_.See("a", kAlive);
   a_.RunFor(1);
   EXPECT_EQ(a_.table["x"].state, MemberState::kForgotten);
@@ -506,7 +508,7 @@ TEST_F(KnownHostsTest, AnOldTombstoneDoesNotHideALaterDeath) {
   b_.See("x", kDead, /*boot=*/4);
   RestartA();
   b_.RunFor(1);
-  EXPECT_THAT(b_.roster->Get().dead, ElementsAre("x"));
+  EXPECT_THAT(b_.roster->Get()->dead, ElementsAre("x"));
 }
 
 TEST_F(KnownHostsTest, AnOldTombstoneDoesNotCoverAReturnOrAReusedName) {
@@ -539,9 +541,9 @@ TEST_F(KnownHostsTest, ANodeThatNeverKnewTheHostCanForgetIt) {
   newcomer.Meet(b_);
   EXPECT_FALSE(newcomer.hosts->AnnounceForgotten("y").was_known);
   EXPECT_TRUE(newcomer.hosts->AnnounceForgotten("x").was_known);
-  EXPECT_FALSE(b_.roster->Get().Knows("x"));
+  EXPECT_FALSE(b_.roster->Get()->Knows("x"));
   newcomer.hosts->AnnounceForgotten("a");
-  EXPECT_THAT(b_.roster->Get().live, ElementsAre("a"));
+  EXPECT_THAT(b_.roster->Get()->live, ElementsAre("a"));
   EXPECT_THAT(b_.hosts->Answer("a", "\xff\xff not protobuf"), testing::Not(IsEmpty()));
 }
 

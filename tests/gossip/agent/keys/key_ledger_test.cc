@@ -453,9 +453,11 @@ class RosterTest : public testing::Test {
       member.state = state;
       member.claims = claims;
     }
-    roster_->Update(view, [&](const std::string&) { return admitted_ms; }, ephemeral_s_);
+    roster_->Update(
+        view, [&](const std::string&) { return admitted_ms; },
+        [&](const std::vector<std::string>&) { return ephemeral_s_; });
     SOTTO_EXPECT_OK(roster_->Save());
-    return roster_->Get();
+    return *roster_->Get();
   }
 
   TempDir folder_;
@@ -480,11 +482,11 @@ TEST_F(RosterTest, RemembersAbsentHostsAcrossARestartUntilTheirTimeIsUp) {
 TEST_F(RosterTest, AnEphemeralHostCountsOnlyWhileItIsLive) {
   using Voters = std::pair<size_t, size_t>;
   ephemeral_s_ = {{"a", 0}, {"e", 60}, {"f", 60}};
-  const Roster::Census census =
+  const Roster::CensusRef census =
       See({{"a", MemberState::kDead}, {"e", kAlive}, {"f", MemberState::kDead}});
-  EXPECT_THAT(census.live, ElementsAre("e"));
-  EXPECT_THAT(census.gone, ElementsAre("f"));
-  EXPECT_EQ(census.Voters(), Voters(1, 2));
+  EXPECT_THAT(census->live, ElementsAre("e"));
+  EXPECT_THAT(census->gone, ElementsAre("f"));
+  EXPECT_EQ(census->Voters(), Voters(1, 2));
   Start();
   ephemeral_s_.clear();
   EXPECT_THAT(See({}).dead, ElementsAre("a"));

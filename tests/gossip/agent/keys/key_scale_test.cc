@@ -197,7 +197,9 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   std::vector<Refusal> Refusals() const override { return {}; }
   FrameCounts CountFrames() const override { return {}; }
   std::map<std::string, CertificateRef> MemberCertificates() const override { return {}; }
-  std::map<std::string, int64_t> EphemeralDelays() const override { return {}; }
+  std::map<std::string, int64_t> EphemeralDelaysOf(const std::vector<std::string>&) const override {
+    return {};
+  }
   absl::Status RefreshKeys() override {
     if (on_refresh) on_refresh();
     keys->gossip().Keys();
@@ -305,7 +307,7 @@ TEST(KeysAtScale, AMemberClaimsAKeyOnlyAfterItIsInstalled) {
   cluster.on_refresh = [&] {
     ASSERT_NE(cluster.keys->keyring().ring().Find(key), nullptr);
     EXPECT_EQ(claimed(), old);
-    EXPECT_EQ(cluster.keys->parts().survey.Living(cluster.Rows())[1].held, 1U);
+    EXPECT_EQ(cluster.keys->parts().survey.Living(cluster.Rows())->at(1).held, 1U);
     EXPECT_EQ(cluster.Rows().FindMember(NameOf(1))->held, 1U);
     cluster.Receive(EncodeKeyQuery({.generation = 2, .hold = key}));
   };

@@ -92,8 +92,8 @@ TEST_F(KeyCompanyTest, AHostThatNoLongerCountsIsNotWaitedFor) {
   SharingWatch sharing({DatabaseKind::kFile, folder_.path(), {"web-1"}, {}});
   Write("web-2");
   for (const std::string counted : {"", "web-1", "web-2"}) {
-    SOTTO_EXPECT_OK(
-        sharing.Note(view_, rows_, now_, [&](const std::string& name) { return name != counted; }));
+    const Roster::Census census{.dead = {counted}, .has_met_member = true};
+    SOTTO_EXPECT_OK(sharing.Note(view_, rows_, now_, std::make_shared<Roster::Census>(census)));
     EXPECT_EQ(sharing.Get().has_contacts, !counted.empty()) << counted;
   }
 }
