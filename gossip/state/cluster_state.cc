@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <ranges>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -30,6 +32,8 @@ ServiceInstance MakeInstance(Service service, const StateDocument& owner) {
   return {std::move(service), owner.member, owner.member_state, endpoint, served};
 }
 
+using OwnedInstances = std::vector<std::shared_ptr<const ServiceInstance>>;
+
 enum class AddressScope : uint8_t { kLoopback, kLinkLocal, kRoutable };
 
 AddressScope ScopeOf(const Endpoint& address) {
@@ -54,6 +58,12 @@ std::ranges::subrange<StateEntries::const_iterator> ServiceRecordsIn(const State
   return {first, last};
 }
 
+bool HasVipKey(const StateDocument& document) {
+  if (!document.entries) return false;
+  const auto first = document.entries->lower_bound(kVipKeyPrefix);
+  return first != document.entries->end() && first->first.starts_with(kVipKeyPrefix);
+}
+
 bool HaveSameInstances(const StateDocument& a, const StateDocument& b) {
   return a.entries && b.entries && a.visible == b.visible && a.is_self == b.is_self &&
          a.member_state == b.member_state && a.address == b.address &&
@@ -62,9 +72,8 @@ bool HaveSameInstances(const StateDocument& a, const StateDocument& b) {
 
 // Skips invalid records, unusable addresses, and records beyond the limit. It reuses the pointer of
 // an equal instance in `known`, which tells the index that this instance has not changed.
-ServiceIndex::Instances InstancesIn(const StateDocument& document,
-                                    const ServiceIndex::Instances& known) {
-  ServiceIndex::Instances instances;
+OwnedInstances InstancesIn(const StateDocument& document, const OwnedInstances& known) {
+  OwnedInstances instances;
   for (const auto& [key, record] : ServiceRecordsIn(*document.entries)) {
     const std::string_view id = std::string_view(key).substr(kServiceKeyPrefix.size());
     std::optional<Service> service = DecodeServiceRecord(id, record);
@@ -83,11 +92,11 @@ ServiceIndex::Instances InstancesIn(const StateDocument& document,
   return instances;
 }
 
-void AppendMissing(const ServiceIndex::Instances& from, const ServiceIndex::Instances& in,
+void AppendMissing(const OwnedInstances& from, const OwnedInstances& in,
                    ServiceIndex::Instances* missing) {
   if (from == in) return;
   for (const auto& one : from) {
-    if (std::ranges::find(in, one) == in.end()) missing->push_back(one);
+    if (!std::ranges::contains(in, one)) missing->push_back(one.get());
   }
 }
 
@@ -125,8 +134,7 @@ StateDocument WithoutForbiddenEntries(StateDocument document) {
 }
 
 ServiceInstance WithProbeResult(ServiceInstance instance, const StaleSet& stale) {
-  const bool is_confirmed = instance.served && instance.member_state == MemberState::kAlive;
-  if (is_confirmed || instance.member_state > MemberState::kDead ||
+  if (IsConfirmed(instance) || instance.member_state > MemberState::kDead ||
       instance.service.status != ServiceStatus::kPassing) {
     return instance;
   }
@@ -136,6 +144,48 @@ ServiceInstance WithProbeResult(ServiceInstance instance, const StaleSet& stale)
   instance.served = instance.stale = stale.accepting.contains(key);
   instance.fallback = !instance.served && stale.fallbacks.contains(key);
   return instance;
+}
+
+// See ClusterState::Resolve. `confirmed` counts the confirmed instances that `selected` omits.
+std::vector<ServiceInstance> ResolveIn(const ClusterState& state, ServiceIndex::Instances selected,
+                                       const std::function<bool(const Service&)>& is_wanted,
+                                       const std::map<std::string, size_t>& confirmed) {
+  const StaleSet& stale = *state.stale();
+  std::erase_if(selected, [&](const ServiceInstance* one) { return !is_wanted(one->service); });
+  for (const ServiceInstance& one : stale.restored) {
+    if (is_wanted(one.service) &&
+        ClusterStateInternals::FindDocument(state, one.member) == nullptr) {
+      selected.push_back(&one);
+    }
+  }
+  SortInstances(selected);
+  std::vector<ServiceInstance> instances;
+  instances.reserve(selected.size());
+  for (const ServiceInstance* one : selected) instances.push_back(WithProbeResult(*one, stale));
+  for (auto first = instances.begin(); first != instances.end();) {
+    const auto last = std::find_if(first, instances.end(), [first](const ServiceInstance& one) {
+      return one.service.name != first->service.name;
+    });
+    const auto omitted = confirmed.find(first->service.name);
+    ApplyLookupRule(first, last, omitted == confirmed.end() ? 0 : omitted->second);
+    first = last;
+  }
+  return instances;
+}
+
+std::function<bool(const Service&)> IsAnySpellingOf(std::string_view service) {
+  return [name = std::string(service)](const Service& one) {
+    return absl::EqualsIgnoreCase(one.name, name);
+  };
+}
+
+// `members` is sorted by name. Returns null if the name is missing.
+template <typename Member>
+const Member* FindHeld(const std::vector<std::shared_ptr<const Member>>& members,
+                       std::string_view name) {
+  const auto found = std::ranges::partition_point(
+      members, [name](const auto& held) { return held->document.member < name; });
+  return found != members.end() && (*found)->document.member == name ? found->get() : nullptr;
 }
 
 template <typename Key>
@@ -174,11 +224,8 @@ absl::Status ClusterState::CheckReady() const {
 }
 
 const StateDocument* ClusterState::FindDocument(std::string_view member) const {
-  const auto found = std::ranges::partition_point(
-      members_, [member](const auto& held) { return held->document.member < member; });
-  if (found == members_.end()) return nullptr;
-  const StateDocument& document = (*found)->document;
-  return document.member == member ? &document : nullptr;
+  const Member* held = FindHeld(members_, member);
+  return held != nullptr ? &held->document : nullptr;
 }
 
 const StateDocument* ClusterState::StateOf(std::string_view member) const {
@@ -191,6 +238,42 @@ std::vector<const StateDocument*> ClusterState::Documents() const {
   documents.reserve(members_.size());
   for (const auto& member : members_) documents.push_back(&member->document);
   return documents;
+}
+
+const StateDocument* ClusterStateInternals::FindDocument(const ClusterState& state,
+                                                         std::string_view member) {
+  return state.FindDocument(member);
+}
+
+ClusterStateInternals::MemberInstances ClusterStateInternals::InstancesOf(const ClusterState& state,
+                                                                          std::string_view member) {
+  const ClusterState::Member* held = FindHeld(state.members_, member);
+  return held != nullptr ? MemberInstances(held->instances) : MemberInstances();
+}
+
+std::vector<const StateDocument*> ClusterStateInternals::VipDocuments(const ClusterState& state) {
+  std::vector<const StateDocument*> documents;
+  for (const std::string& member : state.services_->vip_members()) {
+    documents.push_back(state.FindDocument(member));
+  }
+  return documents;
+}
+
+std::vector<std::string> ClusterStateInternals::ChangedMembers(const ClusterState& before,
+                                                               const ClusterState& now) {
+  std::vector<std::string> names;
+  if (&before == &now) return names;
+  auto old = before.members_.begin();
+  auto next = now.members_.begin();
+  const auto old_end = before.members_.end(), next_end = now.members_.end();
+  while (true) {
+    std::tie(old, next) = std::mismatch(old, old_end, next, next_end);
+    if (old == old_end && next == next_end) return names;
+    const bool is_old_first =
+        next == next_end || (old != old_end && (*old)->document.member < (*next)->document.member);
+    const std::string& name = (is_old_first ? *old++ : *next++)->document.member;
+    if (names.empty() || names.back() != name) names.push_back(name);
+  }
 }
 
 std::set<std::string> ClusterStateInternals::ChangedServices(const ClusterState& before,
@@ -209,31 +292,19 @@ std::set<std::string> ClusterStateInternals::ChangedServices(const ClusterState&
 std::vector<ServiceInstance> ClusterState::Resolve(
     std::vector<const ServiceInstance*> gossiped,
     const std::function<bool(const Service&)>& is_wanted) const {
-  std::vector<const ServiceInstance*> selected = std::move(gossiped);
-  std::erase_if(selected, [&](const ServiceInstance* one) { return !is_wanted(one->service); });
-  for (const ServiceInstance& one : stale_->restored) {
-    if (is_wanted(one.service) && FindDocument(one.member) == nullptr) selected.push_back(&one);
-  }
-  SortInstances(selected);
-  std::vector<ServiceInstance> instances;
-  instances.reserve(selected.size());
-  for (const ServiceInstance* one : selected) instances.push_back(WithProbeResult(*one, *stale_));
-  for (auto first = instances.begin(); first != instances.end();) {
-    const auto last = std::find_if(first, instances.end(), [first](const ServiceInstance& one) {
-      return one.service.name != first->service.name;
-    });
-    ApplyLookupRule(first, last);
-    first = last;
-  }
-  return instances;
+  return ResolveIn(*this, std::move(gossiped), is_wanted, {});
 }
 
 std::vector<ServiceInstance> ClusterStateInternals::InstancesIgnoringCase(
     const ClusterState& state, std::string_view service) {
-  return state.Resolve(state.services_->Find(service),
-                       [name = std::string(service)](const Service& one) {
-                         return absl::EqualsIgnoreCase(one.name, name);
-                       });
+  return state.Resolve(state.services_->Find(service).instances, IsAnySpellingOf(service));
+}
+
+ClusterStateInternals::ServiceSummary ClusterStateInternals::Summarize(const ClusterState& state,
+                                                                       std::string_view service) {
+  const ServiceIndex::Group& group = state.services_->Find(service);
+  return {ResolveIn(state, group.unconfirmed, IsAnySpellingOf(service), group.confirmed),
+          group.confirmed};
 }
 
 absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string_view service,
@@ -244,10 +315,11 @@ absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string
 absl::StatusOr<std::vector<ServiceInstance>> ClusterState::InstancesWithTag(
     std::string_view service, std::string_view tag, InstanceFilter filter) const {
   SOTTO_RETURN_IF_ERROR(CheckReady());
-  std::vector<ServiceInstance> instances = Resolve(
-      service.empty() ? services_->All() : services_->Find(service), [&](const Service& one) {
-        return (service.empty() || one.name == service) && (tag.empty() || one.HasTag(tag));
-      });
+  std::vector<ServiceInstance> instances =
+      Resolve(service.empty() ? services_->All() : services_->Find(service).instances,
+              [&](const Service& one) {
+                return (service.empty() || one.name == service) && (tag.empty() || one.HasTag(tag));
+              });
   std::erase_if(instances, [this, filter](const ServiceInstance& one) {
     if (one.served || filter == InstanceFilter::kAll) return false;
     return filter == InstanceFilter::kServed || StateOf(one.member) == nullptr;
@@ -260,7 +332,7 @@ absl::StatusOr<Placement> ClusterState::Owners(std::string_view service, std::st
                                                std::string_view tag) const {
   SOTTO_RETURN_IF_ERROR(ValidateServiceName(service));
   SOTTO_RETURN_IF_ERROR(CheckReady());
-  std::vector<const ServiceInstance*> candidates = services_->Find(service);
+  std::vector<const ServiceInstance*> candidates = services_->Find(service).instances;
   std::erase_if(candidates, [service, tag](const ServiceInstance* one) {
     return !one->served || one->service.name != service ||
            (!tag.empty() && !one->service.HasTag(tag));
@@ -281,11 +353,13 @@ ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
   bool services_changed = ready != ready_;
   next->members_.reserve(members_.size() + changes.size());
   ServiceIndex::Instances removed, added;
+  std::set<std::string> vip_members = services_->vip_members();
   auto held = members_.begin();
   for (const auto& [name, document] : changes) {
-    for (; held != members_.end() && (*held)->document.member < name; ++held) {
-      next->members_.push_back(*held);
-    }
+    const auto unchanged_end = std::partition_point(
+        held, members_.end(), [&name](const auto& one) { return one->document.member < name; });
+    next->members_.insert(next->members_.end(), held, unchanged_end);
+    held = unchanged_end;
     const Member none{};
     const bool existed = held != members_.end() && (*held)->document.member == name;
     const Member& before = existed ? **held++ : none;
@@ -304,16 +378,20 @@ ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
     }
     AppendMissing(before.instances, after.instances, &removed);
     AppendMissing(after.instances, before.instances, &added);
+    vip_members.erase(name);
+    if (HasVipKey(after.document)) vip_members.insert(name);
     // A document replaces the restored instances of its member, even if it has none itself.
     services_changed |= !stale_->restored.empty() && existed != (document.entries != nullptr);
     if (document.entries) next->members_.push_back(std::make_shared<Member>(std::move(after)));
   }
   next->members_.insert(next->members_.end(), held, members_.end());
   next->services_ = services_;
-  if (!removed.empty() || !added.empty()) {
-    next->services_ = std::make_shared<const ServiceIndex>(services_->With(removed, added));
-    services_changed = true;
+  const bool instances_changed = !removed.empty() || !added.empty();
+  if (instances_changed || vip_members != services_->vip_members()) {
+    next->services_ = std::make_shared<const ServiceIndex>(
+        services_->With(removed, added, std::move(vip_members)));
   }
+  services_changed |= instances_changed;
   next->stale_ = stale_;
   next->ready_ = ready;
   next->revision_ = revision_ + 1;

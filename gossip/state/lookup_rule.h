@@ -31,6 +31,10 @@ LookupMatch MatchOf(const Instance& one) {
 // Add all matches of one service, and then decide each.
 class LookupRule {
  public:
+  // `confirmed` counts further matches that are served, not stale, and on alive members.
+  explicit LookupRule(size_t confirmed = 0)
+      : passing_(confirmed), needs_fallbacks_(confirmed == 0) {}
+
   void Add(const LookupMatch& match) {
     if (match.served && !match.stale && match.is_member_alive) ++passing_;
     if (match.unchecked) ++unchecked_;
@@ -52,15 +56,16 @@ class LookupRule {
   }
 
  private:
-  size_t passing_ = 0;    // on alive members
+  size_t passing_;        // on alive members
   size_t unchecked_ = 0;  // also on suspect members, because those behind a partition die in turn
-  bool needs_fallbacks_ = true;
+  bool needs_fallbacks_;
 };
 
-// The range has all matches of one service, in a type that MatchOf accepts.
+// The range has all matches of one service, in a type that MatchOf accepts. It can omit
+// the confirmed ones, if `confirmed` counts them.
 template <typename Iterator>
-void ApplyLookupRule(Iterator first, Iterator last) {
-  LookupRule rule;
+void ApplyLookupRule(Iterator first, Iterator last, size_t confirmed = 0) {
+  LookupRule rule(confirmed);
   for (Iterator one = first; one != last; ++one) rule.Add(MatchOf(*one));
   for (Iterator one = first; one != last; ++one) {
     const LookupMatch decided = rule.Decide(MatchOf(*one));

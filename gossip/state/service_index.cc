@@ -7,52 +7,72 @@
 #include "absl/strings/ascii.h"
 
 namespace sotto {
+namespace {
+
+struct GroupEdit {
+  std::set<const ServiceInstance*> removed;
+  ServiceIndex::Instances added;
+};
+
+// It reads only the instances of the edit.
+ServiceIndex::Group EditedGroup(ServiceIndex::Group group, const GroupEdit& edit) {
+  const auto is_removed = [&edit](const ServiceInstance* one) {
+    return edit.removed.contains(one);
+  };
+  std::erase_if(group.instances, is_removed);
+  std::erase_if(group.unconfirmed, is_removed);
+  for (const ServiceInstance* one : edit.removed) {
+    const std::string& name = one->service.name;
+    if (IsConfirmed(*one) && --group.confirmed[name] == 0) group.confirmed.erase(name);
+  }
+  group.instances.reserve(group.instances.size() + edit.added.size());
+  for (const ServiceInstance* one : edit.added) {
+    group.instances.push_back(one);
+    if (IsConfirmed(*one)) {
+      ++group.confirmed[one->service.name];
+    } else if (one->member_state <= MemberState::kDead) {
+      group.unconfirmed.push_back(one);
+    }
+  }
+  return group;
+}
+
+}  // namespace
 
 std::string LowerCaseName(std::string_view service) {
   return absl::AsciiStrToLower(std::string(service));
 }
 
-ServiceIndex ServiceIndex::With(const Instances& removed, const Instances& added) const {
-  struct Edit {
-    std::set<const ServiceInstance*> removed;
-    Instances added;
-  };
-  std::map<std::string, Edit> edits;
-  for (const auto& one : removed) edits[LowerCaseName(one->service.name)].removed.insert(one.get());
-  for (const auto& one : added) edits[LowerCaseName(one->service.name)].added.push_back(one);
+ServiceIndex ServiceIndex::With(const Instances& removed, const Instances& added,
+                                std::set<std::string> vip_members) const {
+  std::map<std::string, GroupEdit> edits;
+  for (const auto* one : removed) edits[LowerCaseName(one->service.name)].removed.insert(one);
+  for (const auto* one : added) edits[LowerCaseName(one->service.name)].added.push_back(one);
 
   ServiceIndex next;
+  next.vip_members_ = std::move(vip_members);
   next.groups_.reserve(groups_.size() + edits.size());
   auto held = groups_.begin();
-  for (auto& [name, edit] : edits) {
+  for (const auto& [name, edit] : edits) {
     for (; held != groups_.end() && (*held)->name < name; ++held) next.groups_.push_back(*held);
-    Group group{name, std::move(edit.added)};
-    if (held != groups_.end() && (*held)->name == name) {
-      for (const auto& one : (*held++)->instances) {
-        if (!edit.removed.contains(one.get())) group.instances.push_back(one);
-      }
-    }
+    const bool existed = held != groups_.end() && (*held)->name == name;
+    Group group = EditedGroup(existed ? **held++ : Group{name}, edit);
     if (!group.instances.empty()) next.groups_.push_back(std::make_shared<Group>(std::move(group)));
   }
   next.groups_.insert(next.groups_.end(), held, groups_.end());
   return next;
 }
 
-std::vector<const ServiceInstance*> ServiceIndex::Find(std::string_view service) const {
+const ServiceIndex::Group& ServiceIndex::Find(std::string_view service) const {
   const std::string name = LowerCaseName(service);
   const auto found = std::ranges::partition_point(
       groups_, [&name](const auto& group) { return group->name < name; });
-  std::vector<const ServiceInstance*> instances;
-  if (found == groups_.end() || (*found)->name != name) return instances;
-  for (const auto& one : (*found)->instances) instances.push_back(one.get());
-  return instances;
+  return found == groups_.end() || (*found)->name != name ? none_ : **found;
 }
 
-std::vector<const ServiceInstance*> ServiceIndex::All() const {
-  std::vector<const ServiceInstance*> instances;
-  for (const auto& group : groups_) {
-    for (const auto& one : group->instances) instances.push_back(one.get());
-  }
+ServiceIndex::Instances ServiceIndex::All() const {
+  Instances instances;
+  for (const auto& group : groups_) instances.append_range(group->instances);
   return instances;
 }
 

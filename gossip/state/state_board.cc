@@ -1,17 +1,17 @@
 #include "gossip/state/state_board.h"
 
-#include <algorithm>
 #include <utility>
-#include <vector>
+
+#include "gossip/state/cluster_state_internals.h"
 
 namespace sotto {
 
 void StateBoard::Put(const StateDocument& document) {
   // Without a reader, removals would pile up. A running reader takes them, so do not wait for it.
   std::unique_lock snapshot_lock(snapshot_mutex_, std::defer_lock);
-  const bool is_unneeded = !document.entries && snapshot_lock.try_lock() &&
-                           !std::ranges::binary_search(snapshot_->Documents(), document.member, {},
-                                                       &StateDocument::member);
+  const bool is_unneeded =
+      !document.entries && snapshot_lock.try_lock() &&
+      ClusterStateInternals::FindDocument(*snapshot_, document.member) == nullptr;
   const std::lock_guard lock(changes_mutex_);
   if (is_unneeded) {
     changes_.erase(document.member);

@@ -1,6 +1,5 @@
 #include "sotto/state_watch.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -11,9 +10,10 @@
 namespace sotto {
 namespace {
 
-// One of the two documents may be null.
+// A document is null if it is missing or hidden.
 void AddStateChange(const StateDocument* before, const StateDocument* after,
                     const std::string& prefix, std::vector<StateChange>* changes) {
+  if (!before && !after) return;
   if (before && after && before->entries == after->entries) return;
   const StateEntries none;
   StateChange change{(after ? after : before)->member, after ? after->version : 0, {}, {}};
@@ -34,15 +34,9 @@ void AddStateChange(const StateDocument* before, const StateDocument* after,
 std::vector<StateChange> StateChangesBetween(const ClusterState& before, const ClusterState& after,
                                              const std::string& prefix) {
   std::vector<StateChange> changes;
-  for (const StateDocument* document : after.Documents()) {
-    if (!document->visible) continue;
-    AddStateChange(before.StateOf(document->member), document, prefix, &changes);
+  for (const std::string& member : ClusterStateInternals::ChangedMembers(before, after)) {
+    AddStateChange(before.StateOf(member), after.StateOf(member), prefix, &changes);
   }
-  for (const StateDocument* document : before.Documents()) {
-    if (!document->visible || after.StateOf(document->member)) continue;
-    AddStateChange(document, nullptr, prefix, &changes);
-  }
-  std::ranges::sort(changes, {}, &StateChange::member);
   return changes;
 }
 

@@ -4,6 +4,7 @@
 
 #include "gossip/agent/lease/vip_candidate.pb.h"
 #include "gossip/base/escape.h"
+#include "gossip/state/cluster_state_internals.h"
 #include "gossip/wire/lease_codec.h"
 
 namespace sotto {
@@ -56,12 +57,12 @@ std::map<std::string, VipCandidates> SurveyVips(const ClusterState& state,
   };
   if (survey.own_records != nullptr) add(survey.self, *survey.own_records, "", /*is_dead=*/false);
   const std::string published(kVipKeyPrefix);
-  for (const StateDocument* document : state.Documents()) {
+  for (const StateDocument* document : ClusterStateInternals::VipDocuments(state)) {
     if (!document->visible || (document->is_self && survey.own_records != nullptr)) continue;
     add(document->member, *document->entries, published, /*is_dead=*/false);
   }
   if (!survey.with_dead) return vips;
-  for (const StateDocument* document : state.Documents()) {
+  for (const StateDocument* document : ClusterStateInternals::VipDocuments(state)) {
     if (document->visible || document->member_state != MemberState::kDead) continue;
     add(document->member, *document->entries, published, /*is_dead=*/true);
   }

@@ -11,6 +11,7 @@
 #include "gossip/agent/lease/vip_candidate.pb.h"
 #include "gossip/base/escape.h"
 #include "gossip/server/leases/local_subnet.h"
+#include "gossip/state/cluster_state_internals.h"
 
 namespace sotto {
 namespace {
@@ -35,7 +36,7 @@ std::vector<VipRival> FindVipRivals(const ClusterState& state, const NodeView& v
                                     const api::VipReport& report) {
   std::vector<VipRival> rivals;
   const std::string prefix(kVipKeyPrefix);
-  for (const StateDocument* document : state.Documents()) {
+  for (const StateDocument* document : ClusterStateInternals::VipDocuments(state)) {
     if (!document->visible) continue;
     for (const auto& [key, bytes] : SelectStateKeys(*document->entries, prefix)) {
       const std::string lock = key.substr(prefix.size());

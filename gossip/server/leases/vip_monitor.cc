@@ -20,6 +20,7 @@
 #include "gossip/protocol/reply_wait.h"
 #include "gossip/server/leases/lease_routes.h"
 #include "gossip/server/leases/vip_conflicts.h"
+#include "gossip/state/cluster_state_internals.h"
 #include "gossip/wire/lease_codec.h"
 #include "sotto/error_codes.h"
 
@@ -233,9 +234,7 @@ bool VipMonitor::TakesPartInHandover() {
   if (std::ranges::any_of(reports_.Vips(Clock::now()), is_running)) return true;
   if (leases_.health().list.Find(leases_.name()) == nullptr) return false;
   const ClusterStateRef state = node_.State();
-  return std::ranges::any_of(state->Documents(), [](const StateDocument* document) {
-    return document->visible && !SelectStateKeys(*document->entries, kVipKeyPrefix).empty();
-  });
+  return std::ranges::any_of(ClusterStateInternals::VipDocuments(*state), &StateDocument::visible);
 }
 
 void VipMonitor::AwaitHandover(bool for_restart) {

@@ -5,11 +5,11 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/rate_limit.h"
+#include "gossip/state/cluster_state_internals.h"
 
 namespace sotto {
 namespace {
@@ -65,16 +65,13 @@ StateWatcher RecordServiceEvents(EventRing& history) {
       return;
     const ClusterStateRef before = std::exchange(last, state);
     if (before == nullptr) return;
-    const std::vector<const StateDocument*> known = before->Documents();  // sorted by member
-    auto next = known.begin();
     const StateEntries none;
     const Instant now = SteadyNow();
-    for (const StateDocument* document : state->Documents()) {
-      while (next != known.end() && (*next)->member < document->member) ++next;
-      const bool is_known = next != known.end() && (*next)->member == document->member;
-      const StateEntries* old = is_known ? (*next)->entries.get() : nullptr;
-      if (old == document->entries.get()) continue;
-      RecordDocumentChange(old == nullptr ? none : *old, *document, now, budgets[document->member],
+    for (const std::string& member : ClusterStateInternals::ChangedMembers(*before, *state)) {
+      const StateDocument* old = ClusterStateInternals::FindDocument(*before, member);
+      const StateDocument* document = ClusterStateInternals::FindDocument(*state, member);
+      if (document == nullptr || (old != nullptr && old->entries == document->entries)) continue;
+      RecordDocumentChange(old == nullptr ? none : *old->entries, *document, now, budgets[member],
                            history);
     }
     // A full bucket equals a new one.
