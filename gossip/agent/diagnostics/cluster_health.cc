@@ -89,7 +89,7 @@ std::vector<HealthNote> DiagnoseCluster(const AgentStatus& status) {
   if (std::optional<HealthNote> split = FindKeySplit(status)) notes.push_back(*std::move(split));
   if (auto unsupported = FindUnsupportedMembers(troubled)) notes.push_back(*std::move(unsupported));
   AddUnheldAddresses(status, notes);
-  const auto services = status.failing_services->NotesFor(*status.cluster_state);
+  const auto services = status.failing_services->NotesFor(status.cluster_state);
   notes.insert(notes.end(), services->begin(), services->end());
   return notes;
 }

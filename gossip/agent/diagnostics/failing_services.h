@@ -1,13 +1,14 @@
-// Derives a note for each failing service, and caches the notes until an instance or the state of
-// its member changes.
+// Derives a note for each failing service. It reads only the services that have changed since the
+// last call, and none of their healthy instances.
 //
 // Ownership: one object serves the snapshots of one node. Threads: any. It cannot fail.
 #ifndef SOTTO_GOSSIP_AGENT_DIAGNOSTICS_FAILING_SERVICES_H_
 #define SOTTO_GOSSIP_AGENT_DIAGNOSTICS_FAILING_SERVICES_H_
 
-#include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <vector>
 
 #include "sotto/cluster_state.h"
@@ -18,11 +19,12 @@ namespace sotto {
 class FailingServices {
  public:
   // Never null. The list is empty until the state is ready.
-  std::shared_ptr<const std::vector<HealthNote>> NotesFor(const ClusterState& state);
+  std::shared_ptr<const std::vector<HealthNote>> NotesFor(const ClusterStateRef& state);
 
  private:
   std::mutex mutex_;  // guards what follows
-  uint64_t services_revision_ = 0;
+  ClusterStateRef seen_ = std::make_shared<const ClusterState>();
+  std::map<std::string, HealthNote> by_service_;
   std::shared_ptr<const std::vector<HealthNote>> notes_;
 };
 

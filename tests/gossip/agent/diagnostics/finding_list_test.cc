@@ -161,7 +161,7 @@ TEST_F(FindingListTest, ServiceFindingsAreRecomputedOnlyAfterAChange) {
     document.entries =
         std::make_shared<const StateEntries>(ApplyStateUpdate(keys, {.offer = {web}}).value());
     status_.cluster_state = status_.cluster_state->With({{"n1", document}}, /*ready=*/true);
-    return status_.failing_services->NotesFor(*status_.cluster_state);
+    return status_.failing_services->NotesFor(status_.cluster_state);
   };
   web.status = ServiceStatus::kFailing;
   const auto failing = publish({});
