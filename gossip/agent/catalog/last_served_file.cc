@@ -1,5 +1,9 @@
 #include "gossip/agent/catalog/last_served_file.h"
 
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+
+#include <algorithm>
 #include <cstdint>
 #include <filesystem>
 #include <map>
@@ -17,6 +21,11 @@ namespace sotto {
 namespace {
 
 constexpr size_t kLastServedBytesMax = size_t{64} << 20;
+constexpr Duration kStorePauseMin = Duration::Seconds(4);
+constexpr Duration kStorePauseMax = Duration::Seconds(50);
+constexpr Duration kStorePausePerInstance = Duration::Millis(5);
+// The field Lists.lists, with the wire type of a message.
+constexpr uint32_t kListsFieldTag = (lists::Lists::kListsFieldNumber << 3) | 2;
 
 void EncodeStoredInstance(const StoredInstance& stored, lists::Instance* out) {
   const ServiceInstance& instance = stored.instance;
@@ -67,6 +76,47 @@ std::optional<ServiceInstance> DecodeStoredInstance(const lists::Instance& store
 
 }  // namespace
 
+// Protobuf reads concatenated messages as one, and joins their repeated fields.
+void LastServedContent::Add(const StoredInstance& one) {
+  ++size_;
+  const Service& service = one.instance.service;
+  if (one.is_recent && one.is_signed) {
+    std::string& encoded = probed_[service.name];
+    lists::List list;
+    if (encoded.empty()) list.set_name(service.name);
+    EncodeStoredInstance(one, list.add_instances());
+    encoded += list.SerializeAsString();
+    return;
+  }
+  lists::Lists message;
+  lists::UnprobedInstance* out = message.add_unprobed();
+  EncodeStoredInstance(one, out->mutable_instance());
+  out->set_status(std::string(ToString(service.status)));
+  out->set_reason(std::string(ToString(service.reason)));
+  out->set_is_recent(one.is_recent);
+  unprobed_ += message.SerializeAsString();
+}
+
+std::string LastServedContent::Encode() const {
+  std::string body;
+  {
+    google::protobuf::io::StringOutputStream stream(&body);
+    google::protobuf::io::CodedOutputStream out(&stream);
+    for (const auto& [service, list] : probed_) {
+      out.WriteTag(kListsFieldTag);
+      out.WriteVarint64(list.size());
+      out.WriteString(list);
+    }
+    out.WriteString(unprobed_);
+  }
+  return WithChecksum(kInstanceListsHeader, body);
+}
+
+Duration LastServedFile::PauseAfter(size_t instances) {
+  return std::clamp(kStorePausePerInstance * static_cast<int64_t>(instances), kStorePauseMin,
+                    kStorePauseMax);
+}
+
 std::vector<StoredInstance> LastServedFile::Load() {
   const std::string path = file_.path();
   std::error_code error;
@@ -98,26 +148,9 @@ std::vector<StoredInstance> LastServedFile::Load() {
   return instances;
 }
 
-void LastServedFile::Save(const std::vector<StoredInstance>& instances) {
-  if (instances.empty() && bytes_.empty()) return;
-  lists::Lists message;
-  std::map<std::string, lists::List*> by_service;
-  for (const StoredInstance& one : instances) {
-    const ServiceInstance& instance = one.instance;
-    if (one.is_recent && one.is_signed) {
-      lists::List*& list = by_service[instance.service.name];
-      if (list == nullptr) list = message.add_lists();
-      list->set_name(instance.service.name);
-      EncodeStoredInstance(one, list->add_instances());
-    } else {
-      lists::UnprobedInstance* out = message.add_unprobed();
-      EncodeStoredInstance(one, out->mutable_instance());
-      out->set_status(std::string(ToString(instance.service.status)));
-      out->set_reason(std::string(ToString(instance.service.reason)));
-      out->set_is_recent(one.is_recent);
-    }
-  }
-  std::string encoded = WithChecksum(kInstanceListsHeader, message.SerializeAsString());
+void LastServedFile::Save(const LastServedContent& content) {
+  if (content.size() == 0 && bytes_.empty()) return;
+  std::string encoded = content.Encode();
   if (encoded == bytes_) return Refresh();
   bytes_ = std::move(encoded);
   Write();

@@ -7,12 +7,15 @@
 #define SOTTO_GOSSIP_AGENT_CATALOG_LAST_SERVED_FILE_H_
 
 #include <chrono>
+#include <cstddef>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "gossip/agent/background_file.h"
 #include "sotto/cluster_state.h"
+#include "sotto/time.h"
 
 namespace sotto {
 
@@ -28,10 +31,26 @@ struct StoredInstance {
   friend bool operator==(const StoredInstance&, const StoredInstance&) = default;
 };
 
+// The content of the file. It encodes each instance at once, so the caller needs no list of all.
+class LastServedContent {
+ public:
+  void Add(const StoredInstance& one);
+  size_t size() const { return size_; }
+  std::string Encode() const;
+
+ private:
+  size_t size_ = 0;
+  std::map<std::string, std::string> probed_;  // an encoded List for each service
+  std::string unprobed_;                       // an encoded Lists
+};
+
 class LastServedFile {
  public:
   // No instance in an older file is recent, because its address may belong to another host by now.
   static constexpr std::chrono::hours kAgeMax{24};
+
+  // The time between two writes grows with the file. With the agent's tick, it is at most a minute.
+  static Duration PauseAfter(size_t instances);
 
   explicit LastServedFile(const std::string& state_dir)
       : file_(state_dir, StateFile::kLastServed) {}
@@ -39,8 +58,8 @@ class LastServedFile {
   // The instances are not served, and their members count as dead.
   std::vector<StoredInstance> Load();
   // Writes after a change, and once an hour to keep the file recent.
-  void Save(const std::vector<StoredInstance>& instances);
-  // The same as a Save with the last list.
+  void Save(const LastServedContent& content);
+  // The same as a Save with the last content.
   void Refresh();
 
  private:

@@ -1,4 +1,5 @@
 // Decides which instances of lost members to probe, and which of them stay served (decision 0054).
+// It keeps only a tally of the instances of live members.
 //
 // Ownership: a value without a clock or I/O. Threads: one at a time. Errors: none.
 #ifndef SOTTO_GOSSIP_AGENT_CATALOG_STALE_POLICY_H_
@@ -6,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <flat_set>
 #include <map>
 #include <set>
 #include <string>
@@ -38,15 +40,19 @@ class StalePolicy {
 
   struct Input {
     Instant now;
-    std::vector<ServiceInstance> instances{};  // as gossip last reported them
+    std::vector<ServiceInstance> instances{};  // of the members that are not live
     std::map<Endpoint, bool> accepts{};        // the latest result of each probe
     Reach reach = Reach::kMoreThanHalf;
     bool is_cut_off = false;                       // this node is alone, or was a moment ago
-    bool is_ready = true;                          // `instances` has those of the live members
+    bool is_ready = true;                          // the live members' instances are known
     std::map<Endpoint, std::string> live_hosts{};  // by their addresses, with port 0
     std::set<std::string> returned{};              // alive members whose state has not arrived yet
   };
 
+  // A live member is alive, and its state has arrived. After a change, remove the member's old
+  // instances, add its new ones, and call Select.
+  void AddLive(const ServiceInstance& instance);
+  void RemoveLive(const ServiceInstance& instance);
   // Returns the instances to probe. Each is served while its probes succeed. One that is marked
   // as `fallback` is served only by lookups that find nothing else.
   std::vector<ServiceInstance> Select(const Input& input);
@@ -54,7 +60,7 @@ class StalePolicy {
   void Remember(const ServiceInstance& instance, bool was_live) {
     recent_[KeyOf(instance)] = {.is_kept = was_live};
   }
-  // Whether a later Select can return the instance.
+  // Whether a later Select can return the instance. Its member must not be live.
   bool IsRecent(const ServiceInstance& instance) const { return recent_.contains(KeyOf(instance)); }
   // Whether the last Select saw a live instance of the same service begin or cease to pass.
   bool HasOfferChanged(const ServiceInstance& instance) const;
@@ -70,14 +76,36 @@ class StalePolicy {
     bool is_kept = true;                     // it is no fallback
   };
 
+  // What the live members offer of one service.
+  struct Offer {
+    // Whether every lookup that matches `lost` also matches two confirmed instances.
+    bool Covers(const Service& lost) const;
+    bool HasBackendOf(const ServiceInstance& lost) const;
+
+    size_t confirmed = 0;
+    std::map<std::set<std::string>, size_t> confirmed_tags;  // counts the confirmed instances
+    // Of all instances, for each spelling of the service's name.
+    std::map<std::string, std::flat_multiset<Endpoint>> backends;
+  };
+  struct OfferChange {
+    size_t confirmed_before = 0;
+    bool has_replacement = false;  // an instance has begun to pass
+  };
+
   static Key KeyOf(const ServiceInstance& one) { return {one.member, one.service.id}; }
+  const Offer& OfferOf(const std::string& service) const;
+  // Call it before the offer changes.
+  OfferChange& NoteChange(const std::string& service);
   void Track(const Input& input);
   static bool AwaitsState(const Input& input, const ServiceInstance& instance, Recent& recent);
 
+  // It omits the confirmed instances of live members, which are all recent.
   std::map<Key, Recent> recent_;
-  // At the last Select, by the service's name in lower case.
-  std::map<std::string, size_t> confirmed_counts_;
-  std::set<std::string> changed_offers_;
+  // By the service's name in lower case.
+  std::map<std::string, Offer> offers_;
+  std::map<std::string, OfferChange> changes_;  // since the last Select
+  std::set<std::string> changed_offers_;        // at the last Select
+  Offer no_offer_;
 };
 
 }  // namespace sotto

@@ -3,11 +3,14 @@
 
 #include <filesystem>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "gossip/agent/catalog/instance_lists.pb.h"
 #include "gossip/agent/catalog/last_served_file.h"
 #include "gossip/agent/catalog/stale_policy.h"
 #include "sotto/endpoint_text.h"
+#include "store/files/checked_file.h"
 #include "tests/support/temp_dir.h"
 
 namespace sotto {
@@ -41,8 +44,15 @@ class StalePolicyTest : public ::testing::Test {
   // Returns the numbers of the selected backends. A "?" follows a fallback.
   std::string After(Duration time) {
     input_.now = input_.now + time;
+    StalePolicy::Input input = input_;
+    for (const ServiceInstance& one : std::exchange(live_, {})) policy_.RemoveLive(one);
+    std::erase_if(input.instances, [this](const ServiceInstance& one) {
+      if (one.member_state != MemberState::kAlive) return false;
+      policy_.AddLive(live_.emplace_back(one));
+      return true;
+    });
     std::string members;
-    for (const ServiceInstance& one : policy_.Select(input_)) {
+    for (const ServiceInstance& one : policy_.Select(input)) {
       members += one.member + (one.fallback ? "?" : "");
     }
     return members;
@@ -55,7 +65,8 @@ class StalePolicyTest : public ::testing::Test {
   }
 
   StalePolicy policy_;
-  StalePolicy::Input input_{};
+  StalePolicy::Input input_{};  // with the instances of all members
+  std::vector<ServiceInstance> live_;
 };
 
 TEST_F(StalePolicyTest, FollowsTheTableInTheManual) {
@@ -207,13 +218,39 @@ TEST(LastServedFileTest, ValidatesInstancesAndProbesNoneFromAnOldFile) {
   drained.instance.service.status = ServiceStatus::kDraining;
   LastServedFile(dir.path()).Save({});
   EXPECT_TRUE(std::filesystem::is_empty(dir.path()));
-  LastServedFile(dir.path()).Save({probed, foreign, drained, StoredInstance()});
+  LastServedContent content;
+  for (const auto& one : {probed, foreign, drained, StoredInstance()}) content.Add(one);
+  LastServedFile(dir.path()).Save(content);
   EXPECT_THAT(LastServedFile(dir.path()).Load(), ElementsAre(probed, foreign, drained));
   const std::string path = dir.File("last-served");
   std::filesystem::last_write_time(
       path, std::filesystem::last_write_time(path) - 2 * LastServedFile::kAgeMax);
   probed.is_reached = probed.has_passed = probed.is_recent = foreign.is_recent = false;
   EXPECT_THAT(LastServedFile(dir.path()).Load(), ElementsAre(probed, foreign, drained));
+}
+
+TEST(LastServedFileTest, EncodesOneListForEachService) {
+  LastServedContent content;
+  for (size_t i = 1; i <= 20; ++i) {
+    StoredInstance one{Backend(i, 'x'), /*is_recent=*/i > 2, /*is_signed=*/true};
+    if (i % 2 == 0) one.instance.service.name = "db";
+    content.Add(one);
+  }
+  const std::string body = CheckedBody(kInstanceListsHeader, content.Encode()).value();
+  lists::Lists message;
+  ASSERT_TRUE(message.ParseFromString(body));
+  EXPECT_EQ(message.SerializeAsString(), body);
+  ASSERT_EQ(message.lists_size(), 2);
+  EXPECT_EQ(message.lists(0).name(), "db");
+  EXPECT_EQ(message.lists(1).instances_size(), 9);
+  EXPECT_EQ(message.unprobed_size(), 2);
+}
+
+TEST(LastServedFileTest, OnlyALargeFileWaitsLonger) {
+  EXPECT_EQ(LastServedFile::PauseAfter(1), Duration::Seconds(4));
+  EXPECT_EQ(LastServedFile::PauseAfter(800), Duration::Seconds(4));
+  EXPECT_EQ(LastServedFile::PauseAfter(2'000), Duration::Seconds(10));
+  EXPECT_EQ(LastServedFile::PauseAfter(1'000'000), Duration::Seconds(50));
 }
 
 }  // namespace
