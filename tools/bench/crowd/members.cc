@@ -58,7 +58,7 @@ StatementRef Sign(const Member& member, const StatementDraft& draft) {
   current.capabilities = kCapabilityState | kCapabilityLeases | kCapabilityBus |
                          kCapabilityStreamQueries | kCapabilityHangUp | kCapabilityTopicPrefixes |
                          kCapabilityGroupRules | kCapabilityEndedProcesses |
-                         kCapabilityClockTokens | kCapabilityDirectEvents;
+                         kCapabilityClockTokens | kCapabilityDirectEvents | kCapabilityCalls;
   absl::StatusOr<StatementRef> statement = SignDraft(current, member.signer);
   SOTTO_CHECK(statement.ok());
   return *std::move(statement);

@@ -1,4 +1,4 @@
-"""The modules of tools/bench/scale. They use the fixtures of the tests."""
+"""The modules of tools/bench/scale, changes and database. They use the fixtures of the tests."""
 
 import os
 import sys

@@ -36,6 +36,11 @@ class Daemon(NamedTuple):
         lines = pathlib.Path(f"/proc/{self.pid}/status").read_text().splitlines()
         return next(int(line.split()[1]) * 1024 for line in lines if line.startswith(f"{field}:"))
 
+    def written_bytes(self) -> int:
+        """So far, including the log. What the daemon sends on sockets does not count."""
+        lines = pathlib.Path(f"/proc/{self.pid}/io").read_text().splitlines()
+        return next(int(line.split()[1]) for line in lines if line.startswith("wchar:"))
+
 
 class Cluster(abc.ABC):
     """Member 0 is a real daemon, and takes the operator's commands.

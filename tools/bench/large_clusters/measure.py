@@ -34,7 +34,7 @@ class Scenario:
         self.figures: Figures = {}
 
     @contextlib.contextmanager
-    def _measure(self, step: str) -> Iterator[None]:
+    def measure(self, step: str) -> Iterator[None]:
         """Records the growth of each counter, also per second. CPU time is the daemons' mean."""
         def cpu() -> dict[int, float]:
             return {daemon.pid: cpu_seconds(daemon.pid) for daemon in self._cluster.daemons()}
@@ -88,7 +88,7 @@ class Scenario:
 
     def idle(self, seconds: int) -> None:
         time.sleep(seconds / 3)  # gossip and file writes follow the join
-        with self._measure("idle"):
+        with self.measure("idle"):
             time.sleep(seconds)
         self.figures["idle_private"] = statistics.mean(self._memory("RssAnon"))
 
@@ -108,7 +108,7 @@ class Scenario:
         # The joins come first, because a new member does not list those that are already down.
         changes = [("join", members + i) for i in range(rounds)]
         changes += zip(("crash", "leave", "move") * rounds, range(1, members))
-        with self._measure("churn"):
+        with self.measure("churn"):
             self._change_each_second(changes)
         self.check_lists()
         self._change_each_second([("restart", member) for kind, member in changes
@@ -116,7 +116,7 @@ class Scenario:
         self.check_lists()
 
     def rotate_key(self) -> None:
-        with self._measure("rotation"):
+        with self.measure("rotation"):
             output = self._cluster.sotto("-o", "json", "keys", "rotate")
         self.check_users("key", json.loads(output)["data"]["to"]["id"])
         self.check_lists()
@@ -125,7 +125,7 @@ class Scenario:
         before = self._cluster.daemons()[0].call("ca")
         if not before["has_key"]:
             self._cluster.sotto("issuer", "add", "--ca-dir", "ca")
-        with self._measure("ca"):
+        with self.measure("ca"):
             output = self._cluster.sotto("-o", "json", "--timeout", f"{CA_LIMIT_S}s", "ca",
                                          "rotate", limit_s=CA_LIMIT_S + 60)
         newest = json.loads(output)["data"]["cas"][0]

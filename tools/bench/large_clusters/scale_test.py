@@ -1,4 +1,4 @@
-"""tools/bench/scale with a few hundred members, and its checks.
+"""tools/bench/scale and changes with a few hundred members, and their checks.
 
 Needs sottod, sotto and crowd, in bazel-bin or in the parent of $SOTTO_BIN. SOTTO_LONG=1 adds
 real daemons, which need root.
@@ -15,7 +15,7 @@ from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), ".."))
 from comparing.common import Trouble  # noqa: E402
-from large_clusters import command, measure, table  # noqa: E402
+from large_clusters import changes, command, measure, table  # noqa: E402
 from local_cluster import temporary_directory  # noqa: E402
 from source_tree import BIN, ROOT  # noqa: E402
 
@@ -94,6 +94,22 @@ class Scale(unittest.TestCase):
                              ({"health": "degraded"}, "is degraded")):
             with self.assertRaisesRegex(Trouble, fault):
                 check(**wrong)
+
+
+class Changes(unittest.TestCase):
+    def test_two_sets_of_programs_fill_the_table(self):
+        done = subprocess.run([BENCH / "changes", "--programs", BUILT, "--previous", BUILT,
+                               "--members", "50", "--seconds", "3"], capture_output=True,
+                              text=True, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("| One node among 50 members | Previous | Today | Ratio |", done.stdout)
+        self.assertRegex(done.stdout, r"written to files \| [1-9][\d,]+ \| [1-9][\d,]+ \| \d")
+
+    def test_the_ratio_needs_two_sets(self):
+        old, new = ({figure: value for _, figure, _ in changes.ROWS} for value in (8, 2))
+        self.assertIn("| A leave: CPU time | 8.0 ms | 2.0 ms | 0.25 |",
+                      changes.table({"Previous": old, "Today": new}, 50))
+        self.assertIn("| A leave: CPU time | 2.0 ms |", changes.table({"Today": new}, 50))
 
 
 if __name__ == "__main__":

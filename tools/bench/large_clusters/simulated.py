@@ -78,7 +78,8 @@ class Simulated(Cluster):
                        self._fixture.socket_path(self._node))]
 
     def counters(self) -> Figures:
-        return {name: value for name, value in self._ask("report").items() if name != "contact"}
+        report = {name: value for name, value in self._ask("report").items() if name != "contact"}
+        return report | {"written": self.daemons()[0].written_bytes()}
 
     def credentials(self) -> collections.Counter[str]:
         users = super().credentials()
