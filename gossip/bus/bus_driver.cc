@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <future>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -61,6 +62,11 @@ std::vector<std::string> BusDriver::UnreachableMembers() {
   return machine_.At(host_.Now()).UnreachableMembers();
 }
 
+std::vector<bus::Member> BusDriver::Members() {
+  const std::lock_guard lock(*lock_);
+  return machine_.Members();
+}
+
 void BusDriver::UpdateJoinState() {
   if (is_state_ready_ && machine_.join_state() == bus::JoinState::kJoined) return;
   const Protocol& protocol = host_.Membership();
@@ -69,7 +75,7 @@ void BusDriver::UpdateJoinState() {
     state = !is_state_ready_    ? bus::JoinState::kAlone
             : HasUnmetMembers() ? bus::JoinState::kHinted
                                 : bus::JoinState::kJoined;
-  } else if (is_state_ready_ && protocol.Members(true).size() > 1) {
+  } else if (is_state_ready_ && protocol.HasOtherMembers()) {
     state = bus::JoinState::kJoined;
   }
   machine_.At(host_.Now()).SetJoinState(state);
@@ -117,9 +123,10 @@ absl::Status BusDriver::CheckNotEvicted() {
 
 void BusDriver::OnMembersChanged() {
   if (is_stopped_) return;
-  are_members_stale_ = true;
   UpdateJoinState();
-  if (boot_id_) StepLater();
+  if (!boot_id_) return;
+  needs_rescan_ |= *boot_id_ != host_.OwnBootId();
+  StepLater();
 }
 
 void BusDriver::OnEvent(const Event& event) {
@@ -161,6 +168,7 @@ absl::Status BusDriver::CheckOwnRule(std::string_view pattern) {
 
 void BusDriver::OnRulesChanged() {
   const std::lock_guard lock(*lock_);
+  needs_rescan_ = true;
   OnMembersChanged();
   local_.UpdatePermissions([this](std::string_view pattern) { return CheckOwnRule(pattern); });
 }
@@ -240,7 +248,7 @@ void BusDriver::Stop() {
 void BusDriver::UpdateMachine() {
   now_ = host_.Now();
   machine_.At(now_);
-  if (are_members_stale_) RefreshMembers();
+  RefreshMembers();
 }
 
 bus::Machine& BusDriver::Machine() {
@@ -248,19 +256,40 @@ bus::Machine& BusDriver::Machine() {
   return machine_;
 }
 
+// The events cannot name the changed members, because some changes have no event. Examples are a
+// dropped row, a new certificate, and the leave of a member that this node never saw alive.
 void BusDriver::RefreshMembers() {
-  are_members_stale_ = false;
+  const Protocol& protocol = host_.Membership();
+  const uint64_t seen = std::exchange(members_revision_, protocol.members_revision());
+  if (needs_rescan_) return RescanMembers();
+  if (seen == members_revision_) return;
+  StepLater();  // performs the actions that follow
+  const std::optional<std::vector<std::string>> changed = protocol.MembersChangedSince(seen);
+  if (!changed) return RescanMembers();
+  for (const std::string& name : *changed) RefreshMember(name);
+}
+
+void BusDriver::RescanMembers() {
+  needs_rescan_ = false;
   const BootId own = host_.OwnBootId();
   if (std::exchange(boot_id_, own).value_or(own) != own) machine_.ForgetPeers();
-  const GroupRules& rules = host_.Membership().rules();
-  own_rule_ = rules.CopyRuleOf(host_.Membership().own_group());
-  std::vector<bus::Member> members;
-  for (const MemberInfo& member : host_.Membership().Members(true)) {
-    if (member.is_self || (member.claims->capabilities & kCapabilityBus) == 0) continue;
-    members.push_back(BusMemberOf(member));
-    if (member.owner) members.back().may_use_topic = TopicRuleOf(rules, member.owner->group);
+  const Protocol& protocol = host_.Membership();
+  own_rule_ = protocol.rules().CopyRuleOf(protocol.own_group());
+  std::set<std::string> names;
+  for (bus::Member& member : machine_.Members()) names.insert(std::move(member.name));
+  for (MemberInfo& member : protocol.Members(true)) names.insert(std::move(member.name));
+  for (const std::string& name : names) RefreshMember(name);
+}
+
+void BusDriver::RefreshMember(std::string_view name) {
+  const Protocol& protocol = host_.Membership();
+  const std::optional<MemberInfo> info = protocol.Find(name);
+  if (!info || info->is_self || (info->claims->capabilities & kCapabilityBus) == 0) {
+    return machine_.RemoveMember(name);
   }
-  machine_.SetMembers(members);
+  bus::Member member = BusMemberOf(*info);
+  if (info->owner) member.may_use_topic = TopicRuleOf(protocol.rules(), info->owner->group);
+  machine_.SetMember(member);
 }
 
 void BusDriver::StepLater() {
@@ -309,13 +338,14 @@ void BusDriver::Step() {
   if (is_stopped_) return;
   if (is_stepping_) return StepLater();
   is_stepping_ = true;
+  UpdateMachine();
   is_step_due_ = false;
   if (expects_members_until_ && host_.Now() >= *expects_members_until_) {
     expects_members_until_.reset();
     UpdateJoinState();
   }
   RemoveCancelledCalls();
-  Instant next = std::min(Machine().Step(), expects_members_until_.value_or(Instant::Never()));
+  Instant next = std::min(machine_.Step(), expects_members_until_.value_or(Instant::Never()));
   // Writing comes first, so that the peers work while this node performs its actions.
   // The rest waits for the next step, so that the node's other work runs in between.
   if (WriteStreams()) StepLater();

@@ -99,6 +99,7 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   bool IsFinished() override;
   // See bus::Machine.
   std::vector<std::string> UnreachableMembers();
+  std::vector<bus::Member> Members();  // as of the last step, or later
   absl::Status CheckNotEvicted();
 
   // `to` is living and supports the bus. After OK, `done` is called once, under the node lock.
@@ -253,7 +254,10 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   void UpdateMachine();
   // The machine, after UpdateMachine().
   bus::Machine& Machine();
+  // Gives the machine the members that have changed, or all of them if it needs a rescan.
   void RefreshMembers();
+  void RescanMembers();
+  void RefreshMember(std::string_view name);
   absl::Status CheckOwnRule(std::string_view pattern);
   void OnMembersChanged();
   void UpdateJoinState();
@@ -304,8 +308,9 @@ class BusDriver final : public ClientTopics, public std::enable_shared_from_this
   // The machine's copy of the member list.
   // Set by the first use. Until then the bus keeps no member list and no timer.
   std::optional<BootId> boot_id_;
-  bool are_members_stale_ = true;      // the list has changed since RefreshMembers()
-  std::optional<GroupRule> own_rule_;  // refreshed with the members
+  uint64_t members_revision_ = 0;      // Protocol::members_revision() at RefreshMembers()
+  bool needs_rescan_ = true;           // also after a new rule or boot id
+  std::optional<GroupRule> own_rule_;  // as of RescanMembers()
 
   // Stepping.
   Instant now_;                     // of the last UpdateMachine()

@@ -142,7 +142,7 @@ void BusDriver::WhenRoom(std::string_view topic, std::function<void()> callback)
 
 bool BusDriver::HasUnmetMembers() {
   return expects_members_until_ && host_.Now() < *expects_members_until_ &&
-         host_.Membership().Members(true).size() <= 1;
+         !host_.Membership().HasOtherMembers();
 }
 
 bool BusDriver::LacksSubscribers() {

@@ -347,6 +347,19 @@ std::vector<MemberInfo> Protocol::Members(bool all) const {
   return result;
 }
 
+bool Protocol::HasOtherMembers() const {
+  const Membership& members = router_->members;
+  return std::ranges::any_of(members.rows(), [&](const auto& member) {
+    return member->listed && member.get() != &members.own();
+  });
+}
+
+uint64_t Protocol::members_revision() const { return router_->members.revision(); }
+
+std::optional<std::vector<std::string>> Protocol::MembersChangedSince(uint64_t revision) const {
+  return router_->members.ChangedSince(revision);
+}
+
 std::optional<MemberInfo> Protocol::Find(std::string_view name) const {
   const MemberEntry* member = router_->members.Find(name);
   if (!member || (member != &router_->members.own() && !member->listed)) return std::nullopt;

@@ -252,6 +252,12 @@ class Protocol {
   // Sorted by name. Without `all`, only what is still shown.
   std::vector<MemberInfo> Members(bool all = false) const;
   std::optional<MemberInfo> Find(std::string_view name) const;
+  // Whether Members(true) has more than this node.
+  bool HasOtherMembers() const;
+  // It rises when a member is added or removed, or gets another state or Alive.
+  uint64_t members_revision() const;
+  // The sorted names of those members, or nothing if there were too many changes to remember.
+  std::optional<std::vector<std::string>> MembersChangedSince(uint64_t revision) const;
   // The Alive of the process with this boot id, if it is the one its member runs now (or null). The
   // frame codec's question for each new session.
   StatementRef FindBoot(const BootId& boot_id) const;

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <span>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "gossip/base/status_macros.h"
@@ -19,6 +20,10 @@ constexpr Duration kDialTimeout = Duration::Seconds(3);
 constexpr std::chrono::seconds kLeaveSendTimeout{5};  // half of a leave's timeout of 10 s
 constexpr int kTripsBeforeBusOpen = 3;                // TCP, TLS and the preambles
 constexpr size_t kSocketWrites = 4;                   // a socket's buffer takes this many writes
+constexpr uint32_t kFullyCheckedNodes = 16;           // a smaller cluster is checked at each step
+
+// The name and the boot id, and whether the member is living, has left, and is limited.
+using MemberSummary = std::tuple<std::string, BootId, bool, bool, bool>;
 
 }  // namespace
 
@@ -99,6 +104,7 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
       if (wakes_at_ != time) return;
       wakes_at_ = Instant::Never();
       driver_->Step();
+      CheckMembers();
     });
   }
 
@@ -139,6 +145,7 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
     Send(ends_.at(id),
          [copy = std::vector(frames.begin(), frames.end())](Process& peer, End& end) mutable {
            peer.driver_->OnFrames(end.id, copy);
+           peer.CheckMembers();
          });
   }
 
@@ -177,6 +184,28 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
       if (self->world_.paused(self->node_)) return self->Post(kStreamRetry, work);
       work();
     });
+  }
+
+  // Compares the list that the bus keeps up to date with the protocol's. Call it after a step.
+  // A large cluster skips steps, so that the average cost of a step does not grow with it.
+  void CheckMembers() {
+    if (is_stopped_ || ++steps_ % (1 + world_.size() / kFullyCheckedNodes) != 0) return;
+    const Protocol& protocol = Membership();
+    std::vector<MemberSummary> kept;
+    for (const bus::Member& member : driver_->Members()) {
+      kept.emplace_back(member.name, member.boot_id, member.is_living, member.has_left,
+                        member.may_use_topic != nullptr);
+    }
+    std::vector<MemberSummary> fresh;
+    for (const MemberInfo& member : protocol.Members(true)) {
+      if (member.is_self || (member.claims->capabilities & kCapabilityBus) == 0) continue;
+      fresh.emplace_back(member.name, member.claims->boot_id, IsLiving(member.state),
+                         member.state == MemberState::kLeft,
+                         member.owner && protocol.rules().RuleOf(member.owner->group) != nullptr);
+    }
+    if (kept == fresh) return;
+    world_.Fail("outdated list", "the bus of " + world_.name(node_) + " missed a member's change",
+                {node_});
   }
 
   // Posted work can change its order during a pause. Callbacks must not.
@@ -253,6 +282,7 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
   const std::shared_ptr<BusDriver> driver_;
   std::map<bus::StreamId, std::shared_ptr<End>> ends_;
   Instant wakes_at_ = Instant::Never();
+  uint64_t steps_ = 0;
   bool is_stopped_ = false;
 };
 

@@ -49,7 +49,7 @@ void Feed(const std::vector<Frame>& frames) {
   const auto data = std::make_shared<const std::string>(payload);
   machine.SetJoinState(JoinState::kSearching);
   machine.SetJoinState(JoinState::kJoined);
-  machine.SetMembers({peer});
+  machine.SetMember(peer);
   for (const char* pattern : {"t", "t*", "r/*", "r/1"}) machine.Subscribe(pattern);
   const StreamId inbound = machine.Accept(peer.name, peer.boot_id, 1).value().stream;
   StreamId outbound = 0;

@@ -1,7 +1,7 @@
 #include "gossip/protocol/bus/machine.h"
 
 #include <algorithm>
-#include <set>
+#include <ranges>
 
 #include "gossip/protocol/bus/waits.h"
 
@@ -72,6 +72,8 @@ void Machine::RemovePeer(Peer& peer) {
   publisher_.Forget(peer);
   gap_rules_.OnPeerRemoved(now_, peer);
   if (peer.out.is_kept) --kept_;
+  Count(peer, -1);
+  if (peer.status != Peer::kUnlisted) listed_.erase(peer.name);
   active_.erase(peer.session);
   peers_.erase(BootId(peer.boot_id));
 }
@@ -108,44 +110,63 @@ void Machine::SetRule(Peer& peer, TopicRule rule) {
   }
 }
 
-void Machine::SetMembers(const std::vector<Member>& members) {
-  std::map<std::string_view, BootId> listed;
-  for (const Member& member : members) listed.emplace(member.name, member.boot_id);
-  const bool was_alone = std::ranges::none_of(
-      peers_, [](const auto& entry) { return entry.second.status == Peer::kLiving; });
-  bool has_reconnected = false;
-  std::set<std::string> replaced;
-  for (auto it = peers_.begin(); it != peers_.end();) {
-    Peer& peer = (it++)->second;
-    const auto found = listed.find(peer.name);
-    const bool is_listed = found != listed.end();
-    if (peer.status == Peer::kUnlisted || (is_listed && found->second == peer.boot_id)) continue;
-    if (is_listed) replaced.insert(peer.name);
-    if (!is_listed && peer.status == Peer::kLiving) ReportGap(peer, GapReason::kSenderGone);
-    RemovePeer(peer);
+void Machine::Count(const Peer& peer, int change) {
+  if (peer.status == Peer::kLiving) living_ += change;
+  if (peer.status == Peer::kGone && !peer.has_left) dead_ += change;
+}
+
+// Behind a partition, a member that this node never saw may have published and left.
+void Machine::ReportReconnection() {
+  if (subscriptions_.empty()) return;
+  // One gap serves all members that return together.
+  const auto* last = actions_.empty() ? nullptr : std::get_if<DeliverTopic>(&actions_.back());
+  if (last != nullptr && last->delivery == reconnection_gap_) return;
+  actions_.emplace_back(DeliverTopic{{}, reconnection_gap_});
+}
+
+void Machine::SetMember(const Member& member) {
+  const bool was_alone = living_ == 0;
+  const auto earlier = listed_.find(member.name);
+  const bool is_replaced = earlier != listed_.end() && earlier->second->boot_id != member.boot_id;
+  if (is_replaced) RemovePeer(*earlier->second);
+  Peer& peer = AddPeer(member.name, member.boot_id);
+  if (peer.name != member.name) return;  // another member's process has this boot id
+  listed_.try_emplace(peer.name, &peer);
+  SetRule(peer, member.may_use_topic);
+  // The earlier process may have published even if this node never saw it.
+  if (is_replaced || (peer.status == Peer::kUnlisted && member.has_restarted)) {
+    ReportGap(peer, GapReason::kSenderRestarted);
   }
-  for (const Member& member : members) {
-    Peer& peer = AddPeer(member.name, member.boot_id);
-    SetRule(peer, member.may_use_topic);
-    // The earlier process may have published even if this node never saw it.
-    if (replaced.contains(peer.name) || (peer.status == Peer::kUnlisted && member.has_restarted)) {
-      ReportGap(peer, GapReason::kSenderRestarted);
-    }
-    // A member that this node took for dead may have published until it left.
-    if (peer.status == Peer::kGone && member.has_left && !peer.has_left)
-      ReportGap(peer, GapReason::kSenderGone);
-    peer.has_left = member.has_left;
-    has_reconnected |= member.is_living && (was_alone || peer.status == Peer::kGone);
-    SetStatus(peer, member.is_living ? Peer::kLiving : Peer::kGone);
+  const bool was_gone = peer.status == Peer::kGone;
+  // A member that this node took for dead may have published until it left.
+  if (was_gone && member.has_left && !peer.has_left) ReportGap(peer, GapReason::kSenderGone);
+  Count(peer, -1);
+  peer.has_left = member.has_left;
+  SetStatus(peer, member.is_living ? Peer::kLiving : Peer::kGone);
+  Count(peer, 1);
+  if (!member.is_living) return;
+  has_published_alone_ = false;
+  if (was_alone || was_gone) ReportReconnection();
+}
+
+void Machine::RemoveMember(std::string_view name) {
+  const auto listed = listed_.find(name);
+  if (listed == listed_.end()) return;
+  Peer& peer = *listed->second;
+  if (peer.status == Peer::kLiving) ReportGap(peer, GapReason::kSenderGone);
+  RemovePeer(peer);
+}
+
+std::vector<Member> Machine::Members() const {
+  std::vector<Member> members;
+  for (const Peer* peer : listed_ | std::views::values) {
+    members.push_back({.name = peer->name,
+                       .boot_id = peer->boot_id,
+                       .is_living = peer->status == Peer::kLiving,
+                       .has_left = peer->has_left,
+                       .may_use_topic = peer->may_use_topic});
   }
-  const bool has_living = std::ranges::any_of(members, &Member::is_living);
-  has_only_dead_peers_ = !has_living && !std::ranges::all_of(members, &Member::has_left);
-  has_published_alone_ &= !has_living;
-  // Behind a partition, a member that this node never saw may have published and left.
-  if (has_reconnected && !subscriptions_.empty()) {
-    actions_.emplace_back(
-        DeliverTopic{{}, std::make_shared<const Delivery>(Delivery{.gap = GapReason::kOverflow})});
-  }
+  return members;
 }
 
 void Machine::ForgetPeers() {
@@ -295,17 +316,22 @@ bool Machine::IsAwaited(const Peer& peer) const {
   return start_.is_asking() && peer.status == Peer::kLiving && !peer.start.is_interest_known;
 }
 
+const Peer* Machine::FindAwaited() const {
+  for (const Peer* peer : active_ | std::views::values) {
+    if (IsAwaited(*peer)) return peer;
+  }
+  return nullptr;
+}
+
 bool Machine::AwaitsSubscriptions() const {
-  if (!start_.is_asking()) return false;
-  return join_state() == JoinState::kSearching ||
-         std::ranges::any_of(peers_, [this](const auto& entry) { return IsAwaited(entry.second); });
+  return start_.is_asking() && (join_state() == JoinState::kSearching || FindAwaited() != nullptr);
 }
 
 Duration Machine::AwaitedRoundTrip() const {
   Duration farthest = join_state() == JoinState::kSearching ? round_trip_to_({}) : Duration();
-  for (const auto& [boot_id, peer] : peers_) {
-    if (IsAwaited(peer) || (peer.takes_messages() && !peer.out.log.empty())) {
-      farthest = std::max(farthest, round_trip_to_(peer.name));
+  for (const Peer* peer : active_ | std::views::values) {
+    if (IsAwaited(*peer) || (peer->takes_messages() && !peer->out.log.empty())) {
+      farthest = std::max(farthest, round_trip_to_(peer->name));
     }
   }
   return farthest;
@@ -319,16 +345,14 @@ Instant Machine::StepStart() {
 const std::string* Machine::FindBlocker(std::string_view topic) const {
   if (start_.is_asking() && start_.IsFull(now_, round_trip_to_({})) && AwaitsSubscriptions()) {
     if (peers_.empty()) return &unknown_subscribers_;
-    for (const auto& [boot_id, peer] : peers_) {
-      if (IsAwaited(peer)) return &peer.name;
-    }
+    if (const Peer* awaited = FindAwaited()) return &awaited->name;
   }
   const Peer* peer = publisher_.FindBlocker(now_, topic);
   return peer != nullptr ? &peer->name : nullptr;
 }
 
 void Machine::Publish(std::string_view topic, std::span<const std::string_view> payloads) {
-  has_published_alone_ |= has_only_dead_peers_;
+  has_published_alone_ |= living_ == 0 && dead_ > 0;
   if (start_.OnPublish(now_, topic, payloads)) {
     for (auto& [boot_id, peer] : peers_) Activate(peer);
   }
@@ -689,7 +713,7 @@ Instant Machine::Step() {
       if (peer.has_missed) ReportGap(peer, GapReason::kSenderGone);
       RemovePeer(peer);
     } else if (wake == Instant::Never() && peer.out.stream.id == 0 && !peer.out.is_kept &&
-               !HasWork(peer)) {
+               !HasWork(peer) && !IsAwaited(peer)) {
       active_.erase(peer.session);
     }
   }

@@ -114,8 +114,13 @@ class Machine {
     return *this;
   }
 
-  void SetMembers(const std::vector<Member>& members);
-  // This node has a new boot id, so the others take it for a new process. Call SetMembers next.
+  // Adds the member, or replaces what is known under its name.
+  void SetMember(const Member& member);
+  // It ignores a name that is not listed.
+  void RemoveMember(std::string_view name);
+  // The members that were set, sorted by name. `has_restarted` is not kept.
+  std::vector<Member> Members() const;
+  // This node has a new boot id, so the others take it for a new process. Set all members next.
   void ForgetPeers();
   JoinState join_state() const { return start_.join_state(); }
   void SetJoinState(JoinState state) { start_.SetJoinState(now_, state); }
@@ -196,6 +201,9 @@ class Machine {
   Peer& AddPeer(const std::string& name, const BootId& boot_id);
   void RemovePeer(Peer& peer);
   void SetStatus(Peer& peer, Peer::Status status);
+  // Adds the peer to `living_` or `dead_`, or with -1 takes it out.
+  void Count(const Peer& peer, int change);
+  void ReportReconnection();
   void SetRule(Peer& peer, TopicRule rule);
   // False if `session` is out of date.
   bool NoteSession(Peer& peer, uint64_t session);
@@ -206,6 +214,7 @@ class Machine {
   void NoteLostSubscriber(const Peer& peer);
   bool NeedsInterest(const Peer& peer) const;
   bool IsAwaited(const Peer& peer) const;
+  const Peer* FindAwaited() const;
   bool MustAsk(const Peer& peer) const;
   bool HasUnwrittenInterest(const Peer& peer) const;
   bool HasTopicWork(const Peer& peer) const;
@@ -241,7 +250,11 @@ class Machine {
   const RoundTrips round_trip_to_;
   Instant now_;
   std::map<BootId, Peer> peers_;
-  std::map<uint64_t, Peer*> active_;  // by session: those that may have work, a stream or a timer
+  std::map<std::string_view, Peer*> listed_;  // by Peer::name: all but the unlisted ones
+  int living_ = 0;
+  int dead_ = 0;  // gone without a leave
+  // By session: those that may have work, a stream or a timer, and those that are awaited.
+  std::map<uint64_t, Peer*> active_;
   std::map<StreamId, Peer*> streams_;
   size_t dialing_ = 0;
   size_t kept_ = 0;
@@ -256,12 +269,13 @@ class Machine {
   uint64_t received_ = 0;
   Publisher publisher_;
   StartPhase start_;
-  bool has_only_dead_peers_ = false;  // apart from those that have left
   bool has_published_alone_ = false;
   LostSubscribers lost_subscribers_;
   SendQueue own_calls_;
   size_t kept_reply_bytes_ = 0;  // an upper bound: the last measurement plus the later replies
   const std::string unknown_subscribers_ = "the members that this node has not reached yet";
+  const DeliveryRef reconnection_gap_ =
+      std::make_shared<const Delivery>(Delivery{.gap = GapReason::kOverflow});
   std::vector<Action> actions_;
   std::vector<StreamId> writable_;
 };

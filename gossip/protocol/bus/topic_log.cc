@@ -9,7 +9,7 @@
 namespace sotto::bus {
 
 Batch& TopicLog::Add(Instant now, Batch batch) {
-  if (batches_.empty()) {
+  if (empty()) {
     waiting_since_ = now;
     ResetPace(now);
   }
@@ -17,19 +17,22 @@ Batch& TopicLog::Add(Instant now, Batch batch) {
   batch.interest = interest_;
   bytes_ += batch.cost();
   is_last_open_ = true;
-  return *batches_.emplace_back(std::make_shared<Batch>(std::move(batch)));
+  return *slots_.emplace_back(std::make_shared<Batch>(std::move(batch)));
 }
 
 void TopicLog::DropOldest() {
-  bytes_ -= batches_.front()->cost();
-  batches_.pop_front();
+  bytes_ -= std::exchange(slots_[dropped_++], nullptr)->cost();
+  if (dropped_ * 2 >= slots_.size()) {
+    std::erase(slots_, nullptr);
+    dropped_ = 0;
+  }
   if (written_ > 0) --written_;
-  if (batches_.empty()) is_last_open_ = false;
+  if (empty()) is_last_open_ = false;
 }
 
 void TopicLog::Append(Instant now, std::string_view topic, std::string_view payload,
                       size_t batch_bytes) {
-  Batch* batch = is_last_open_ ? batches_.back().get() : nullptr;
+  Batch* batch = is_last_open_ ? batches().back().get() : nullptr;
   if (batch == nullptr || batch->sizes.empty() || batch->interest != interest_) {
     batch = &Add(now, {.topic = std::string(topic)});
   } else if (!batch->topic.empty() && batch->topic != topic) {
@@ -48,7 +51,7 @@ void TopicLog::Append(Instant now, std::string_view topic, std::string_view payl
 
 void TopicLog::AppendFrom(Instant now, const TopicLog& other,
                           const std::function<bool(std::string_view)>& is_wanted) {
-  for (const auto& batch : other.batches_) {
+  for (const auto& batch : other.batches()) {
     if (is_wanted(batch->topic)) Add(now, *batch);
   }
 }
@@ -63,19 +66,19 @@ void TopicLog::AppendEndMark(Instant now, uint64_t interest) {
 }
 
 void TopicLog::Trim(size_t bytes_max) {
-  while (bytes_ > bytes_max && batches_.size() > 1) DropOldest();
+  while (bytes_ > bytes_max && batches().size() > 1) DropOldest();
 }
 
 void TopicLog::Skip(Instant now) {
   // The receiver has not seen this hole yet, so it also covers the new loss.
-  if (is_last_open_ && batches_.back()->topic.empty() && batches_.back()->sizes.empty()) return;
-  while (!batches_.empty()) DropOldest();
+  if (is_last_open_ && batches().back()->topic.empty() && batches().back()->sizes.empty()) return;
+  while (!empty()) DropOldest();
   ++next_;
   Add(now, {});
 }
 
 bool TopicLog::HasMessages() const {
-  return std::ranges::any_of(batches_, [](const auto& batch) { return !batch->sizes.empty(); });
+  return std::ranges::any_of(batches(), [](const auto& batch) { return !batch->sizes.empty(); });
 }
 
 bool TopicLog::Acknowledge(Instant now, uint64_t next) {
@@ -83,15 +86,15 @@ bool TopicLog::Acknowledge(Instant now, uint64_t next) {
   if (next <= acknowledged_) return false;
   acknowledged_ = next;
   waiting_since_ = now;
-  while (!batches_.empty() && batches_.front()->sequence < next) DropOldest();
+  while (!empty() && batches().front()->sequence < next) DropOldest();
   return true;
 }
 
 void TopicLog::Pull(size_t bytes_max, std::vector<Frame>* out) {
   for (size_t bytes = 0; has_unwritten() && bytes < bytes_max; ++written_) {
-    bytes += batches_[written_]->cost();
-    pace_bytes_ += batches_[written_]->cost();
-    out->emplace_back(BatchRef(batches_[written_]));
+    bytes += batches()[written_]->cost();
+    pace_bytes_ += batches()[written_]->cost();
+    out->emplace_back(BatchRef(batches()[written_]));
   }
   if (!has_unwritten()) is_last_open_ = false;
 }

@@ -8,9 +8,9 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -47,11 +47,11 @@ class TopicLog {
   // A new stream starts with the oldest batch.
   void Rewind() { written_ = 0; }
 
-  bool empty() const { return batches_.empty(); }
+  bool empty() const { return slots_.empty(); }
   // Whether it holds more than holes and marks.
   bool HasMessages() const;
   bool is_slow() const { return is_slow_; }
-  bool has_unwritten() const { return written_ < batches_.size(); }
+  bool has_unwritten() const { return written_ < batches().size(); }
   size_t bytes() const { return bytes_; }
   uint64_t next() const { return next_; }
   uint64_t acknowledged() const { return acknowledged_; }
@@ -59,11 +59,16 @@ class TopicLog {
   Instant waiting_since() const { return waiting_since_; }
 
  private:
+  std::span<const std::shared_ptr<Batch>> batches() const {
+    return std::span(slots_).subspan(dropped_);
+  }
   Batch& Add(Instant now, Batch batch);
   void DropOldest();
   void ResetPace(Instant now);
 
-  std::deque<std::shared_ptr<Batch>> batches_;
+  // Each member has a log, and an empty std::deque would allocate over 500 bytes.
+  std::vector<std::shared_ptr<Batch>> slots_;
+  size_t dropped_ = 0;         // the null slots at the front; fewer than half of all
   size_t written_ = 0;         // on the current stream
   bool is_last_open_ = false;  // the last batch has never been written, so it can grow
   size_t bytes_ = 0;

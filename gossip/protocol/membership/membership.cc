@@ -266,6 +266,19 @@ void Membership::Hide(MemberEntry& member) {
 
 void Membership::NoteChanged(const MemberEntry& member) {
   if (changed_.empty() || changed_.back() != member.name) changed_.push_back(member.name);
+  ++revision_;
+  if (recent_changes_.size() == kRecentChangesKept) recent_changes_.pop_front();
+  recent_changes_.push_back(member.name);
+}
+
+std::optional<std::vector<std::string>> Membership::ChangedSince(uint64_t revision) const {
+  const uint64_t count = revision_ - revision;
+  if (count > recent_changes_.size()) return std::nullopt;
+  std::vector<std::string> names(recent_changes_.end() - static_cast<ptrdiff_t>(count),
+                                 recent_changes_.end());
+  std::ranges::sort(names);
+  names.erase(std::ranges::unique(names).begin(), names.end());
+  return names;
 }
 
 void Membership::ArmStateTimer(const MemberEntry& member) {

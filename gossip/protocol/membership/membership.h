@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -51,6 +52,7 @@ class Membership {
     uint64_t hash = 0;
   };
   static constexpr size_t kViewsMax = 4;
+  static constexpr size_t kRecentChangesKept = 256;
 
   explicit Membership(ProtocolContext& ctx);
 
@@ -146,6 +148,9 @@ class Membership {
   void NoteChanged(const MemberEntry& member);
   // The members whose state, Alive or row has changed since the last call. Names can repeat.
   std::vector<std::string> TakeChanged() { return std::exchange(changed_, {}); }
+  // The same for a reader outside the protocol; see Protocol::MembersChangedSince.
+  uint64_t revision() const { return revision_; }
+  std::optional<std::vector<std::string>> ChangedSince(uint64_t revision) const;
 
   // ---- the set hash
   SetHash hash() const { return hasher_.value(); }
@@ -179,6 +184,8 @@ class Membership {
   Instant hash_changed_at_;
   std::vector<View> views_;
   std::vector<std::string> changed_;
+  uint64_t revision_ = 0;
+  std::deque<std::string> recent_changes_;  // one name for each of the last revisions
 };
 
 }  // namespace sotto

@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -18,6 +19,8 @@ namespace sotto {
 namespace {
 
 struct CountingBusHost final : BusHost {
+  explicit CountingBusHost(testing::DriverSetup setup = {}) : driver(std::move(setup)) {}
+
   Instant Now() override { return driver.now; }
   const Protocol& Membership() override { return driver.core; }
   BootId OwnBootId() override { return driver.self.boot_id; }
@@ -49,6 +52,47 @@ TEST(BusDriverTest, OnlyAUsedBusStepsAfterALeave) {
   EXPECT_EQ(wake_ups_after_leave(), 0);
   bus.Step();
   EXPECT_EQ(wake_ups_after_leave(), 1);
+}
+
+void MeetWithBus(testing::CoreDriver& driver, const std::string& name) {
+  StatementDraft draft{StatementKind::kAlive, name, testing::Inc(1)};
+  draft.capabilities = kCapabilityBus;
+  driver.core.HandleStatement(driver.now, testing::FakeSign(draft, driver.Peer(name)));
+  driver.Settle();
+}
+
+TEST(BusDriverTest, TheMemberListFollowsFewAndManyChanges) {
+  CountingBusHost host;
+  BusDriver bus(host, "me", std::make_shared<std::recursive_mutex>(), nullptr, nullptr, {});
+  bus.Step();
+  MeetWithBus(host.driver, "a");
+  host.driver.Meet("without-bus");
+  bus.Step();
+  ASSERT_EQ(bus.Members().size(), 1U);
+  const uint64_t revision = host.driver.core.members_revision();
+  for (int i = 0; i < 300; ++i) MeetWithBus(host.driver, "b" + std::to_string(i));
+  ASSERT_FALSE(host.driver.core.MembersChangedSince(revision).has_value());
+  bus.Step();
+  EXPECT_EQ(bus.Members().size(), 301U);
+}
+
+TEST(BusDriverTest, AMemberIsDroppedWithItsRowAlthoughThatHasNoEvent) {
+  testing::DriverSetup setup;
+  setup.options.show_left = Duration::Minutes(1);
+  setup.options.keep_left = Duration::Minutes(3);
+  CountingBusHost host(setup);
+  testing::CoreDriver& driver = host.driver;
+  BusDriver bus(host, "me", std::make_shared<std::recursive_mutex>(), nullptr, nullptr, {});
+  MeetWithBus(driver, "a");
+  driver.core.HandleStatement(driver.now, testing::FakeLeave(driver.Peer("a"), testing::Inc(1, 1)));
+  driver.Settle();
+  bus.Step();
+  EXPECT_TRUE(bus.Members().at(0).has_left);
+  const uint64_t revision = driver.core.members_revision();
+  driver.RunFor(driver.options.keep_left + Duration::Seconds(1));
+  EXPECT_EQ(driver.core.MembersChangedSince(revision), std::vector<std::string>{"a"});
+  bus.Step();
+  EXPECT_TRUE(bus.Members().empty());
 }
 
 TEST(BusDriverTest, AMemberWithoutCallsIsNeverSentOne) {

@@ -29,6 +29,10 @@ class BusMachineTest : public ::testing::Test {
     return found;
   }
 
+  void SetEach(const std::vector<Member>& members) {
+    for (const Member& member : members) machine_.SetMember(member);
+  }
+
   void AddSubscriber(const Member& member, const std::string& topic) {
     const StreamId stream = machine_.Accept(member.name, member.boot_id, 1).value().stream;
     machine_.OnFrame(stream, Interest{1, {topic}});
@@ -51,15 +55,19 @@ class BusMachineTest : public ::testing::Test {
   }
 
   Duration round_trip_;
+  int round_trips_read_ = 0;  // a step reads one for each peer that it visits
   Machine machine_{{.queue_bytes = 4'096, .batch_bytes = 1, .write_bytes = 1},
-                   [this](std::string_view) { return round_trip_; }};
+                   [this](std::string_view) {
+                     ++round_trips_read_;
+                     return round_trip_;
+                   }};
 };
 
 TEST_F(BusMachineTest, OnlyABoundedNumberOfFarSubscribersGetHeartbeats) {
   round_trip_ = Duration::Millis(80);
   std::vector<Member> members;
   for (uint8_t number = 1; number <= 100; ++number) members.push_back(Living(number));
-  machine_.SetMembers(members);
+  SetEach(members);
   for (const Member& member : members) {
     const StreamId stream = machine_.Accept(member.name, member.boot_id, 1).value().stream;
     machine_.OnFrame(stream, Interest{1, {"t"}});
@@ -87,7 +95,7 @@ TEST_F(BusMachineTest, OnlyABoundedNumberOfFarSubscribersGetHeartbeats) {
 
 TEST_F(BusMachineTest, AStreamWithAnUnansweredHeartbeatIsReplaced) {
   round_trip_ = Duration::Millis(80);
-  machine_.SetMembers({Living(1)});
+  machine_.SetMember(Living(1));
   AddSubscriber(Living(1), "t");
   const StreamId stream = Step<DialStream>().at(0).stream;
   machine_.OnOpened(stream, 1);
@@ -100,7 +108,7 @@ TEST_F(BusMachineTest, AStreamWithAnUnansweredHeartbeatIsReplaced) {
 
 TEST_F(BusMachineTest, AFarMemberIsSlowOnlyAfterTheSlowStart) {
   round_trip_ = Duration::Millis(600);
-  machine_.SetMembers({Living(1), Living(2)});
+  SetEach({Living(1), Living(2)});
   AddSubscriber(Living(1), "t");
   Fill("t");
   const StreamId slow = Step<DialStream>().at(0).stream;
@@ -132,7 +140,7 @@ TEST_F(BusMachineTest, ATrickleOfMessagesDoesNotMakeAFarMemberSlow) {
 
 TEST_F(BusMachineTest, SignsOfLifeWithoutProgressBlockForALimitedTime) {
   round_trip_ = Duration::Millis(100);
-  machine_.SetMembers({Living(1)});
+  machine_.SetMember(Living(1));
   AddSubscriber(Living(1), "t");
   Fill("t");
   const StreamId stream = Step<DialStream>().at(0).stream;
@@ -144,14 +152,62 @@ TEST_F(BusMachineTest, SignsOfLifeWithoutProgressBlockForALimitedTime) {
   }
 }
 
+TEST_F(BusMachineTest, AStepVisitsOnlyTheMembersThatHaveChanged) {
+  for (uint8_t number = 1; number <= 200; ++number) machine_.SetMember(Living(number));
+  machine_.Step();
+  round_trips_read_ = 0;
+  machine_.Step();
+  EXPECT_EQ(0, round_trips_read_);
+  machine_.SetMember({"n7", Living(7).boot_id, /*is_living=*/false});
+  machine_.RemoveMember("n8");
+  machine_.Step();
+  EXPECT_EQ(1, round_trips_read_);
+  EXPECT_EQ(199U, machine_.Members().size());
+}
+
+TEST_F(BusMachineTest, MembersThatReturnTogetherCauseOneGap) {
+  SetEach({Living(1), {"n2", {{2}}, /*is_living=*/false}, {"n3", {{3}}, /*is_living=*/false}});
+  machine_.Subscribe("t");
+  SetEach({Living(2), Living(3)});
+  const std::vector<DeliverTopic> gaps = Step<DeliverTopic>();
+  ASSERT_EQ(1U, gaps.size());
+  EXPECT_EQ(GapReason::kOverflow, gaps[0].delivery->gap);
+}
+
+TEST_F(BusMachineTest, ANodePublishesAloneOnlyAmongDeadMembers) {
+  const auto publishes_alone = [this] {
+    const std::string_view payload = "x";
+    machine_.Publish("t", {&payload, 1});
+    return machine_.has_published_alone();
+  };
+  const Member dead{"n1", {{1}}, /*is_living=*/false};
+  SetEach({dead, {"n2", {{2}}, false, false, /*has_left=*/true}});
+  machine_.RemoveMember("n1");
+  EXPECT_FALSE(publishes_alone());
+  machine_.SetMember(dead);
+  EXPECT_TRUE(publishes_alone());
+  machine_.SetMember({"n1", {{3}}, /*is_living=*/true});
+  EXPECT_FALSE(publishes_alone());
+  machine_.SetMember({"n1", {{3}}, false, false, /*has_left=*/true});
+  EXPECT_FALSE(publishes_alone());
+}
+
+TEST_F(BusMachineTest, AMemberCannotTakeOverTheProcessOfAnother) {
+  SetEach({Living(1), {"n2", Living(1).boot_id, /*is_living=*/false}});
+  machine_.RemoveMember("n2");
+  ASSERT_EQ(1U, machine_.Members().size());
+  EXPECT_TRUE(machine_.Members()[0].is_living);
+}
+
 TEST_F(BusMachineTest, OnlyARemovedSubscriberIsDialedWhenItReturns) {
-  machine_.SetMembers({Living(1), Living(2)});
+  SetEach({Living(1), Living(2)});
   AddSubscriber(Living(1), "t");
-  machine_.SetMembers({Living(2), Living(3)});
+  machine_.RemoveMember("n1");
+  machine_.SetMember(Living(3));
   EXPECT_TRUE(Step<DialStream>().empty());
   // It dials first, but never gets the answer with the new session.
   machine_.OnClosed(machine_.Accept("n1", Living(1).boot_id, 1).value().stream, "reset");
-  machine_.SetMembers({Living(1), Living(2), Living(3)});
+  machine_.SetMember(Living(1));
   const std::vector<DialStream> dials = Step<DialStream>();
   ASSERT_EQ(1u, dials.size());
   EXPECT_EQ(Living(1).boot_id, dials[0].boot_id);
@@ -182,7 +238,7 @@ TEST_F(BusMachineTest, TheSubscribersOfATopicDoNotDependOnThePreviousLookup) {
 TEST_F(BusMachineTest, AnnouncingASubscriptionKeepsFewStreamsOpen) {
   std::vector<Member> members;
   for (uint8_t number = 1; number < 250; ++number) members.push_back(Living(number));
-  machine_.SetMembers(members);
+  SetEach(members);
   machine_.Subscribe("t");
   size_t opened = 0;
   size_t closed = 0;
@@ -202,7 +258,7 @@ TEST_F(BusMachineTest, AnnouncingASubscriptionKeepsFewStreamsOpen) {
 }
 
 TEST_F(BusMachineTest, ASlowMemberGivesBackPressureOnlyIfNobodyElseWaits) {
-  machine_.SetMembers({Living(1), Living(2)});
+  SetEach({Living(1), Living(2)});
   AddSubscriber(Living(1), "t");
   Fill("t");
   const StreamId slow = Step<DialStream>().at(0).stream;
@@ -247,7 +303,7 @@ TEST_F(BusMachineTest, ASilentUnlistedSubscriberLosesItsQueueAndGetsAGap) {
   EXPECT_TRUE(machine_.Subscribers("t").empty());
   EXPECT_EQ(0u, machine_.QueuedBytes());
 
-  machine_.SetMembers({Living(1)});
+  machine_.SetMember(Living(1));
   const StreamId stream = Step<DialStream>().at(0).stream;
   machine_.OnOpened(stream, 1);
   std::vector<Frame> frames;
@@ -257,7 +313,7 @@ TEST_F(BusMachineTest, ASilentUnlistedSubscriberLosesItsQueueAndGetsAGap) {
 }
 
 TEST_F(BusMachineTest, AFrameThatTakesAMinuteKeepsBothEndsOpen) {
-  machine_.SetMembers({Living(1)});
+  machine_.SetMember(Living(1));
   AddSubscriber(Living(1), "t");
   Fill("t");
   // The machine plays both ends: its inbound stream answers its outbound stream.
@@ -276,7 +332,7 @@ TEST_F(BusMachineTest, AFrameThatTakesAMinuteKeepsBothEndsOpen) {
 
 TEST_F(BusMachineTest, AMemberIsUnreachableUntilItAnswersOrDies) {
   using Names = std::vector<std::string>;
-  machine_.SetMembers({Living(1), Living(2)});
+  SetEach({Living(1), Living(2)});
   AddSubscriber(Living(1), "t");
   Instant now;
   machine_.At(now += Duration::Minutes(1));
@@ -293,7 +349,7 @@ TEST_F(BusMachineTest, AMemberIsUnreachableUntilItAnswersOrDies) {
   machine_.Subscribe("u");
   machine_.Step();
   EXPECT_EQ((Names{"n1", "n2"}), machine_.At(now += Duration::Seconds(5)).UnreachableMembers());
-  machine_.SetMembers({{"n1", Living(1).boot_id, false}, Living(2)});
+  machine_.SetMember({"n1", Living(1).boot_id, false});
   machine_.Step();
   EXPECT_EQ(Names{"n2"}, machine_.UnreachableMembers());
 }
@@ -302,7 +358,7 @@ TEST_F(BusMachineTest, AStartingPublisherWaitsForEachMemberThatSaysItSubscribes)
   machine_.SetJoinState(JoinState::kSearching);
   Fill("t");
   machine_.SetJoinState(JoinState::kJoined);
-  machine_.SetMembers({Living(1), Living(2)});
+  SetEach({Living(1), Living(2)});
   for (const DialStream& dial : Step<DialStream>()) {
     machine_.OnOpened(dial.stream, 1);
     machine_.OnFrame(dial.stream, Ack{1, 0, true});
@@ -317,12 +373,12 @@ TEST_F(BusMachineTest, AStartingPublisherWaitsForEachMemberThatSaysItSubscribes)
 TEST_F(BusMachineTest, ASubscriberWithANewBootIdDoesNotGetTheBacklogAgain) {
   machine_.SetJoinState(JoinState::kSearching);
   Fill("t");
-  machine_.SetMembers({Living(1)});
+  machine_.SetMember(Living(1));
   AddSubscriber(Living(1), "t");
   ASSERT_GE(machine_.QueuedBytes(), 4'096u);
   Member renewed = Living(1);
   renewed.boot_id = Living(2).boot_id;
-  machine_.SetMembers({renewed});
+  machine_.SetMember(renewed);
   AddSubscriber(renewed, "t");
   EXPECT_LT(machine_.QueuedBytes(), 1'024u);
 }
@@ -331,7 +387,7 @@ TEST_F(BusMachineTest, ASubscriberWithANewBootIdDoesNotGetTheBacklogAgain) {
 class BusIdleStreamTest : public BusMachineTest {
  protected:
   BusIdleStreamTest() {
-    machine_.SetMembers({Living(1)});
+    machine_.SetMember(Living(1));
     AddSubscriber(Living(1), "t");
     machine_.OnClosed(machine_.Accept("n1", Living(1).boot_id, 1).value().stream, "idle");
     const std::string_view payload = "x";
@@ -405,7 +461,7 @@ class BusInterestTest : public BusMachineTest {
   using Patterns = std::set<std::string>;
 
   BusInterestTest() {
-    machine_.SetMembers({Living(1)});
+    machine_.SetMember(Living(1));
     for (const char* topic : {"a", "b", "c", "d"}) machine_.Subscribe(topic);
     Reopen(1);
     EXPECT_EQ(4u, PullInterest().topics.size());
@@ -493,7 +549,7 @@ class BusBacklogTest : public BusMachineTest {
   }
 
   StreamId AnswerWithoutSubscriptions() {
-    machine_.SetMembers({Living(1)});
+    machine_.SetMember(Living(1));
     const StreamId stream = Open();
     machine_.OnFrame(stream, Ack{1, 0, false});
     return stream;
@@ -501,7 +557,7 @@ class BusBacklogTest : public BusMachineTest {
 
   StreamId SubscribeWithANewBootId() {
     const Member renewed{"n1", Living(2).boot_id, true};
-    machine_.SetMembers({renewed});
+    machine_.SetMember(renewed);
     AddSubscriber(renewed, "t");
     return Open();
   }
@@ -534,9 +590,9 @@ TEST_F(BusBacklogTest, ALateSubscriberGetsNoMessageTwiceAfterANewBootId) {
 
 TEST_F(BusBacklogTest, AMemberThatSubscribedWhileDeadGetsNoMessageTwiceAfterANewBootId) {
   Publish("a");
-  machine_.SetMembers({{"n1", Living(1).boot_id, false}});
+  machine_.SetMember({"n1", Living(1).boot_id, false});
   AddSubscriber(Living(1), "t");
-  machine_.SetMembers({Living(1)});
+  machine_.SetMember(Living(1));
   Publish("b");
   EXPECT_EQ("?b", PullPayloads(Open()));
   const StreamId second = SubscribeWithANewBootId();
@@ -564,7 +620,7 @@ TEST_F(BusMachineTest, APrefixDoesNotBypassAMembersTopicRule) {
     machine_.Publish(topic, {&payload, 1});  // before the rule is known
     mixed.Add(topic, payload);
   }
-  machine_.SetMembers({limited});
+  machine_.SetMember(limited);
   EXPECT_TRUE(machine_.Subscribers("t/secret").empty());
   const StreamId outbound = Step<DialStream>().at(0).stream;
   machine_.OnOpened(outbound, 1);
@@ -625,16 +681,17 @@ TEST_F(GapRulesTest, AnUnknownProcessIsOneGapForTheSubscriptionsThatPrecedeItsEn
 
 TEST_F(GapRulesTest, AListedProcessIsNoGapEvenAfterItsRowIsGone) {
   machine_.Subscribe("t");
-  AtSecond(10).SetMembers({Living(1), {"n2", {{2}}, false, false, /*has_left=*/true}});
+  AtSecond(10).SetMember(Living(1));
+  machine_.SetMember({"n2", {{2}}, false, false, /*has_left=*/true});
   EXPECT_EQ(Lines{}, HearOfEnd(1, 0, true));
-  machine_.SetMembers({});
+  for (const char* name : {"n1", "n2"}) machine_.RemoveMember(name);
   AtSecond(1'000);
   EXPECT_EQ(Lines{}, HearOfEnd(2, 0));
 }
 
 TEST_F(GapRulesTest, AProcessThatOutlivedItsVerdictIsAnotherGap) {
   machine_.Subscribe("t");
-  AtSecond(10).SetMembers({{"n1", {{1}}, /*is_living=*/false}});
+  AtSecond(10).SetMember({"n1", {{1}}, /*is_living=*/false});
   AtSecond(60);
   EXPECT_EQ(Lines{}, HearOfEnd(1, 49, true, /*silent_s=*/3));
   EXPECT_EQ(Lines{"/n1"}, HearOfEnd(1, 10, true));
@@ -643,7 +700,7 @@ TEST_F(GapRulesTest, AProcessThatOutlivedItsVerdictIsAnotherGap) {
 
 TEST_F(GapRulesTest, AProcessThatBrieflyOutlivedItsVerdictIsAnotherGap) {
   machine_.Subscribe("t");
-  AtSecond(10).SetMembers({{"n1", {{1}}, /*is_living=*/false}});
+  AtSecond(10).SetMember({"n1", {{1}}, /*is_living=*/false});
   AtSecond(13);
   EXPECT_EQ(Lines{"/n1"}, HearOfEnd(1, 1, true));
 }
@@ -667,7 +724,7 @@ TEST_F(GapRulesTest, ShortSuspendsDoNotHideAnEndAfterTheSubscription) {
 }
 
 TEST_F(BusMachineTest, SmallReceiptsOvertakeLargeReplies) {
-  machine_.SetMembers({Living(1)});
+  machine_.SetMember(Living(1));
   const StreamId stream = machine_.Accept("n1", Living(1).boot_id, 1).value().stream;
   const auto large = std::make_shared<const std::string>(size_t{1} << 20, 'x');
   for (const uint64_t id : {1U, 2U, 3U}) {
