@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "gossip/state/cluster_state_internals.h"
@@ -10,16 +11,14 @@
 namespace sotto::consul {
 namespace {
 
-std::map<std::string, CatalogNode> MembersOf(const NodeView& view) {
-  std::map<std::string, CatalogNode> nodes;
-  for (const MemberInfo& member : view.members) {
-    if (member.state > MemberState::kDead || member.claims->addresses.empty()) continue;
-    nodes[member.name] = {.name = member.name,
-                          .address = IpText(member.claims->addresses.front()),
-                          .meta = member.claims->tags,
-                          .passing = member.state != MemberState::kDead};
-  }
-  return nodes;
+std::optional<CatalogNode> ListedNode(const NodeView& view, const std::string& name) {
+  const MemberInfo* member = view.Find(name);
+  if (member == nullptr || member->state > MemberState::kDead) return std::nullopt;
+  if (member->claims->addresses.empty()) return std::nullopt;
+  return CatalogNode{.name = name,
+                     .address = IpText(member->claims->addresses.front()),
+                     .meta = member->claims->tags,
+                     .passing = member->state != MemberState::kDead};
 }
 
 // Each node has only its name. The view and the state are published separately, and the state
@@ -86,12 +85,11 @@ void Catalog::Update(ClusterStateRef state, const std::shared_ptr<const NodeView
 void Catalog::ReadView(const std::shared_ptr<const NodeView>& view,
                        std::set<std::string>* members) {
   if (std::exchange(view_, view) == view) return;
-  std::map<std::string, CatalogNode> before = std::exchange(members_, MembersOf(*view));
-  for (const auto& [name, node] : members_) {
-    const auto known = before.extract(name);
-    if (known.empty() || known.mapped() != node) members->insert(name);
+  if (const std::optional<std::vector<std::string>> changed = cursor_.Advance(*view)) {
+    return members->insert_range(*changed);
   }
-  for (const auto& [name, node] : before) members->insert(name);
+  members->insert_range(std::views::keys(nodes_));
+  for (const MemberInfo& member : view->members) members->insert(member.name);
 }
 
 void Catalog::ReadPresences(const std::string& service,
@@ -114,8 +112,7 @@ void Catalog::ReadPresences(const std::string& service,
 }
 
 bool Catalog::UpdateNode(const std::string& member) {
-  std::optional<CatalogNode> node;
-  if (const auto listed = members_.find(member); listed != members_.end()) node = listed->second;
+  std::optional<CatalogNode> node = ListedNode(*view_, member);
   if (const auto hosted = presences_.find(member); hosted != presences_.end()) {
     for (const auto& [service, presence] : hosted->second) {
       if (!node) node = CatalogNode{.name = member, .address = presence.address};

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "gossip/node/view_changes.h"
 #include "sotto/node.h"
 
 namespace sotto::consul {
@@ -101,7 +102,7 @@ class Catalog {
 
   // The inputs of the last update.
   std::shared_ptr<const NodeView> view_;
-  std::map<std::string, CatalogNode> members_;  // from view_
+  ViewCursor cursor_;
   ClusterStateRef state_ = std::make_shared<const ClusterState>();
 };
 

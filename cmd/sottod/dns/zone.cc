@@ -30,7 +30,13 @@ void AddAddress(ZoneName& name, const Endpoint& endpoint) {
   (IsV4(endpoint) ? name.v4 : name.v6).push_back({Endpoint{endpoint.ip, 0}, 0});
 }
 
-// Returns no labels if `text` is not a host name. The limits keep the zone small.
+// A tag of such a service could add addresses to the name of another service or of a member.
+bool IsReservedLabel(const std::string& label) {
+  return label == "all" || label == "addr" || label == "node" || label == "service";
+}
+
+}  // namespace
+
 Labels HostLabels(const std::string& text) {
   constexpr size_t kTextBytesMax = 128, kLabelBytesMax = 63, kLabelsMax = 8;
   if (text.size() > kTextBytesMax) return {};
@@ -41,13 +47,6 @@ Labels HostLabels(const std::string& text) {
   });
   return is_valid && labels.size() <= kLabelsMax ? labels : Labels();
 }
-
-// A tag of such a service could add addresses to the name of another service or of a member.
-bool IsReservedLabel(const std::string& label) {
-  return label == "all" || label == "addr" || label == "node" || label == "service";
-}
-
-}  // namespace
 
 std::string_view AddressBytes(const Endpoint& endpoint) {
   const std::string_view all(reinterpret_cast<const char*>(endpoint.ip.data()), endpoint.ip.size());

@@ -47,7 +47,6 @@ struct ZoneInstance {
 struct ZoneMember {
   std::string name;
   std::vector<Endpoint> addresses;  // empty unless it is alive or suspect
-  friend bool operator==(const ZoneMember&, const ZoneMember&) = default;
 };
 
 struct Target {
@@ -99,6 +98,8 @@ bool IsSharedName(std::span<const std::string> name);
 // Removes the optional suffix "service".
 std::span<const std::string> WithoutServiceSuffix(const Labels& name);
 
+// Returns no labels if `text` is not a host name. Limits on its length keep the zone small.
+Labels HostLabels(const std::string& text);
 // The SRV target of an address, relative to the domain.
 Labels TargetName(const Endpoint& endpoint);
 // The 4 or 16 bytes of an address.

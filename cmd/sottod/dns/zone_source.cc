@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/sottod/dns/member_zones.h"
 #include "gossip/state/cluster_state_internals.h"
 
 namespace sotto::dns {
@@ -18,17 +19,6 @@ namespace {
 // HAProxy divides an SRV weight by 256. Other clients only compare the weights with each other.
 uint16_t SrvWeight(uint32_t weight) {
   return static_cast<uint16_t>(std::min<uint32_t>(weight * 256, UINT16_MAX));
-}
-
-std::vector<ZoneMember> ZoneMembersOf(const NodeView& view) {
-  std::vector<ZoneMember> members;
-  members.reserve(view.members.size());
-  for (const MemberInfo& member : view.members) {
-    if (member.state > MemberState::kDead) continue;
-    members.push_back({member.name, {}});
-    if (member.state != MemberState::kDead) members.back().addresses = member.claims->addresses;
-  }
-  return members;
 }
 
 // `service` is in lower case.
@@ -64,7 +54,7 @@ class ZoneCache {
     const std::span<const std::string> plain = WithoutServiceSuffix(name);
     ZoneRef zone = OfService(std::string(ServiceOf(plain)));
     if (zone != nullptr && zone->Find(name) != nullptr) return zone;
-    if (!plain.empty() && plain.back() == "node") return OfMembers();
+    if (!plain.empty() && plain.back() == "node") return OfMember(plain.first(plain.size() - 1));
     return IsSharedName(plain) ? WithSharedName(Labels(plain.begin(), plain.end())) : empty_;
   }
 
@@ -76,7 +66,7 @@ class ZoneCache {
       services_.clear();
       shared_names_.clear();
       ListUnbuilt();
-      members_zone_ = nullptr;
+      members_ = MemberZones(salt_, state_->stale()->is_cut_off);
       empty_ = Build({});
       return;
     }
@@ -105,9 +95,8 @@ class ZoneCache {
     }
   }
 
-  ZoneRef Build(std::span<const ZoneInstance> instances,
-                std::span<const ZoneMember> members = {}) const {
-    return std::make_shared<const Zone>(instances, salt_, state_->stale()->is_cut_off, members);
+  ZoneRef Build(std::span<const ZoneInstance> instances) const {
+    return std::make_shared<const Zone>(instances, salt_, state_->stale()->is_cut_off);
   }
 
   // Returns null if the service has no instance.
@@ -121,15 +110,10 @@ class ZoneCache {
     return services_[service] = zone;
   }
 
-  ZoneRef OfMembers() {
-    if (auto view = view_source_ ? view_source_() : nullptr; view != view_) {
-      view_ = std::move(view);
-      std::vector<ZoneMember> members = ZoneMembersOf(*view_);
-      if (members != members_) members_zone_ = nullptr;
-      members_ = std::move(members);
-    }
-    if (members_zone_ == nullptr) members_zone_ = Build({}, members_);
-    return members_zone_;
+  ZoneRef OfMember(std::span<const std::string> name) {
+    if (view_source_) members_.Follow(view_source_());
+    const ZoneRef zone = members_.ZoneFor(name);
+    return zone != nullptr ? zone : empty_;
   }
 
   // A shared name is equal in all zones that have it, so this builds zones only until one has it.
@@ -153,9 +137,7 @@ class ZoneCache {
   std::set<std::string> unbuilt_;            // all other services, and some removed ones
   size_t unbuilt_max_ = 0;
   std::map<Labels, std::set<ZoneRef>> shared_names_;  // the zones of services_ that have each name
-  std::shared_ptr<const NodeView> view_;
-  std::vector<ZoneMember> members_;  // from view_
-  ZoneRef members_zone_;
+  MemberZones members_{salt_, false};
 };
 
 }  // namespace

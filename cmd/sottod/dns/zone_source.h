@@ -16,8 +16,8 @@ namespace sotto::dns {
 
 using ViewSource = std::function<std::shared_ptr<const NodeView>()>;
 
-// Each service has its own zone, and the members have another. A zone is built at the first query
-// that needs it after a change. `salt`: see Zone.
+// Each service and each member has its own zone. A zone is built at the first query that needs it
+// after a change. `salt`: see Zone.
 ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string salt,
                        ViewSource view_source = nullptr);
 

@@ -7,10 +7,12 @@
 #include <map>
 #include <memory>
 #include <random>
+#include <ranges>
 #include <string>
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/cluster_state.h"
 #include "sotto/endpoint_text.h"
 #include "sotto/node.h"
@@ -77,13 +79,18 @@ class ChangingCatalog {
 
   // As on a real node, the view can disagree with the state.
   void ChangeView(const std::string& member) {
-    members_[member] = {
-        .name = member,
+    // One name differs only in case, and one is below the member's name in DNS.
+    const std::string names[] = {member, member, absl::AsciiStrToUpper(member), "x." + member};
+    const std::string& name = names[Pick(std::size(names))];
+    members_[name] = {
+        .name = name,
         .state = PickState(),
         .claims = std::make_shared<AliveClaims>(AliveClaims{
             .addresses = {AddressOf(member)}, .tags = {{"rack", std::to_string(Pick(2))}}})};
+    if (Pick(4) == 0) members_.erase(name);
     const auto view = std::make_shared<NodeView>();
-    for (const auto& [name, info] : members_) view->members.push_back(info);
+    view->members.assign_range(std::views::values(members_));
+    IndexView(Pick(10) == 0 ? nullptr : view_.get(), *view);  // null makes the readers scan
     view_ = view;
   }
 

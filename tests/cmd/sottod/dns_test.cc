@@ -264,6 +264,26 @@ TEST(DnsZones, ASharedNameFollowsServicesThatNobodyQueried) {
   }
 }
 
+TEST(DnsZones, AMembersZoneOutlastsTheChangesOfOthers) {
+  std::shared_ptr<const NodeView> view;
+  const auto claims = std::make_shared<const AliveClaims>();
+  const auto publish = [&](MemberState state_of_b) {
+    const auto next = std::make_shared<NodeView>();
+    next->members = {{.name = "a", .claims = claims},
+                     {.name = "b", .state = state_of_b, .claims = claims}};
+    IndexView(view.get(), *next);
+    view = next;
+  };
+  const ClusterStateRef state = ClusterState().With({}, true);
+  const ZoneSource source = FollowState([&] { return state; }, "", [&] { return view; });
+  publish(MemberState::kAlive);
+  const auto a = source({"a", "node"});
+  EXPECT_NE(source({"b", "node"})->Find({"b", "node"}), nullptr);
+  publish(MemberState::kLeft);
+  EXPECT_EQ(source({"a", "node"}), a);
+  EXPECT_EQ(source({"b", "node"})->Find({"b", "node"}), nullptr);
+}
+
 Zone WholeZone(const ClusterState& state, const NodeView& view) {
   std::vector<ZoneInstance> instances;
   const auto all = state.Instances("", InstanceFilter::kAll);
@@ -285,8 +305,9 @@ Zone WholeZone(const ClusterState& state, const NodeView& view) {
 }
 
 TEST(DnsZones, AnswerAsOneZoneOfAllInstancesWould) {
-  Texts names = {"_tcp",          "_tcp.all",      "_blue",         "_red",    "_._tcp",     "dc1",
-                 "0a000001.addr", "0a000002.addr", "0a000009.addr", "n1.node", "n2.node.dc1"};
+  Texts names = {"_tcp",        "_tcp.all",      "_blue",         "_red",          "_._tcp",
+                 "dc1",         "0a000001.addr", "0a000002.addr", "0a000009.addr", "n1.node",
+                 "n2.node.dc1", "x.n1.node",     "x.node",        "n.node"};
   for (const std::string service : ChangingCatalog::kServices) {
     for (const char* form : {"$", "$.all", "$.service", "$.service.dc1", "blue.$", "_$._tcp",
                              "_$._blue", "_$._tcp.all.service"}) {
