@@ -278,6 +278,7 @@ std::string StatusJson(const DaemonSnapshot& s) {
 
 std::string MembersJson(const DaemonSnapshot& s, bool all) {
   std::vector<api::Member> members;
+  members.reserve(s.view->members.size());
   for (const MemberInfo* listed : ListedMembers(s)) {
     const MemberInfo& member = *listed;
     if (all || IsShown(s, member)) members.push_back(AdminToApi(s, member));

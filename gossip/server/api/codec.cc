@@ -146,6 +146,7 @@ json::value WriteValue(const Type& type, const void* value) {
       return json::string(ValidUtf8(ValueAs<std::string>(value)));
     case Kind::kMessage: {
       json::object out;
+      out.reserve(type.fields.size());
       WriteFields(type, value, &out);
       return out;
     }

@@ -28,12 +28,39 @@ void AppendNumber(double value, std::string* out) {
   out->append(buffer, result.ptr);
 }
 
+// A call of json::serialize costs more than a short text, so it only gets texts that need escapes.
+void AppendString(json::string_view text, std::string* out) {
+  for (const char c : text) {
+    if (static_cast<unsigned char>(c) >= 0x20 && c != '"' && c != '\\') continue;
+    *out += json::serialize(text);
+    return;
+  }
+  *out += '"';
+  out->append(text.data(), text.size());
+  *out += '"';
+}
+
 class Writer {
  public:
   Writer(bool pretty, std::string* out) : pretty_(pretty), out_(out) {}
 
   void Write(const json::value& value, size_t depth) {
     switch (value.kind()) {
+      case json::kind::null:
+        *out_ += "null";
+        break;
+      case json::kind::bool_:
+        *out_ += value.get_bool() ? "true" : "false";
+        break;
+      case json::kind::int64:
+        *out_ += std::to_string(value.get_int64());
+        break;
+      case json::kind::uint64:
+        *out_ += std::to_string(value.get_uint64());
+        break;
+      case json::kind::string:
+        AppendString(value.get_string(), out_);
+        break;
       case json::kind::double_:
         AppendNumber(value.get_double(), out_);
         break;
@@ -43,8 +70,6 @@ class Writer {
       case json::kind::object:
         WriteObject(value.get_object(), depth);
         break;
-      default:
-        *out_ += json::serialize(value);
     }
   }
 
@@ -73,7 +98,7 @@ class Writer {
       if (!first) *out_ += ',';
       first = false;
       Break(depth + 1);
-      *out_ += json::serialize(json::string_view(key));
+      AppendString(key, out_);
       *out_ += pretty_ ? ": " : ":";
       Write(value, depth + 1);
     }
