@@ -101,14 +101,9 @@ StatementRef Membership::StatementOf(const MemberEntry& member) const {
 
 Membership::Voters Membership::CountVoters() const {
   const Voters all{LivingCount(), LivingCount() + dead_shown_, false};
-  if (!has_met_ephemeral_) return all;
-  Voters permanent{0, 0, true};
-  for (const auto& member : rows()) {
-    if (member->ephemeral) continue;
-    const bool is_living = member.get() == &own_ || member->IsLiving();
-    if (is_living) ++permanent.living;
-    if (is_living || IsShownAsDead(*member)) ++permanent.known;
-  }
+  const size_t own = own_.ephemeral ? 1 : 0;
+  const Voters permanent{all.living - ephemeral_.living - own, all.known - ephemeral_.known - own,
+                         true};
   return permanent.known == 0 || permanent.known == all.known ? all : permanent;
 }
 
@@ -174,8 +169,9 @@ void Membership::AdoptAlive(MemberEntry& member, const StatementRef& alive) {
   }
   member.alive = alive;
   NoteChanged(member);
+  RemoveFromCounts(member);
   member.ephemeral = is_ephemeral_ && is_ephemeral_(*alive);
-  has_met_ephemeral_ = has_met_ephemeral_ || member.ephemeral;
+  AddToCounts(member);
 }
 
 // A stolen key may have signed the highest possible incarnation. Clearing the row lets the member
@@ -224,17 +220,31 @@ void Membership::UpdateFarthest(const MemberEntry& changed) {
 
 // ---- states -------------------------------------------------------------------------------------
 
-Membership::Change Membership::SetState(MemberEntry& member, MemberState state) {
-  if (IsShownAsDead(member)) --dead_shown_;
+void Membership::AddToCounts(const MemberEntry& member) {
+  if (member.state == MemberState::kSuspect) ++suspects_;
+  if (IsShownAsDead(member)) ++dead_shown_;
+  if (!member.ephemeral) return;
+  if (member.IsLiving()) ++ephemeral_.living;
+  if (member.IsLiving() || IsShownAsDead(member)) ++ephemeral_.known;
+}
+
+void Membership::RemoveFromCounts(const MemberEntry& member) {
   if (member.state == MemberState::kSuspect) --suspects_;
-  if (state == MemberState::kDead) ++dead_shown_;
-  if (state == MemberState::kSuspect) ++suspects_;
+  if (IsShownAsDead(member)) --dead_shown_;
+  if (!member.ephemeral) return;
+  if (member.IsLiving()) --ephemeral_.living;
+  if (member.IsLiving() || IsShownAsDead(member)) --ephemeral_.known;
+}
+
+Membership::Change Membership::SetState(MemberEntry& member, MemberState state) {
+  RemoveFromCounts(member);
   if (!member.listed || member.state != state) member.since = ctx_.now;
   member.listed = true;
   member.state = state;
   member.hidden = state == MemberState::kForgotten;
   next_on_ring_ = nullptr;
   const Change change = SetLiving(member, IsLiving(state));
+  AddToCounts(member);
   if (change != Change::kNone) UpdateFarthest(member);
   UpdateHash(member);
   ArmStateTimer(member);
@@ -258,8 +268,9 @@ Membership::Change Membership::SetLiving(MemberEntry& member, bool living) {
 }
 
 void Membership::Hide(MemberEntry& member) {
-  if (IsShownAsDead(member)) --dead_shown_;
+  RemoveFromCounts(member);
   member.hidden = true;
+  AddToCounts(member);
   ArmStateTimer(member);
   NoteChanged(member);
 }

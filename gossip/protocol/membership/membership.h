@@ -163,6 +163,9 @@ class Membership {
 
  private:
   Change SetLiving(MemberEntry& member, bool living);
+  // Remove a member from the counts before it changes, and add it again afterwards.
+  void AddToCounts(const MemberEntry& member);
+  void RemoveFromCounts(const MemberEntry& member);
   void UpdateFarthest(const MemberEntry& changed);
   void ArmStateTimer(const MemberEntry& member);
 
@@ -178,8 +181,8 @@ class Membership {
   Instant agreed_;  // when all of `views_` last had this node's hash
   size_t suspects_ = 0;
   size_t dead_shown_ = 0;
+  Voters ephemeral_;  // without this node
   std::function<bool(const Statement&)> is_ephemeral_;
-  bool has_met_ephemeral_ = false;
   SetHasher hasher_;
   Instant hash_changed_at_;
   std::vector<View> views_;
