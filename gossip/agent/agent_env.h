@@ -34,6 +34,14 @@ std::vector<std::string> NamesOfLive(const NodeView& view,
 // A query for the handlers of `topic` (agent_queries.h).
 QueryParams AgentQuery(std::string_view topic, std::string_view body);
 
+// A member has changed the cluster (events/change_report.h).
+struct ClusterChange {
+  static constexpr char kEventName[] = "cluster_changed";
+
+  std::string member;
+  std::string action;
+};
+
 class AgentEnv {
  public:
   using Answers = std::map<std::string, std::string>;  // by member
@@ -52,6 +60,7 @@ class AgentEnv {
   // Returns false, without waiting further, if the agent is stopping.
   virtual bool Sleep(std::chrono::milliseconds pause) = 0;
   virtual void Log(const LogRecord& record) = 0;
+  virtual void OnClusterChange(const ClusterChange& /*change*/) {}
 
   virtual std::shared_ptr<const NodeView> View() const = 0;
   // The methods below wait for the node. Reconciler::IsDue must check this first.
@@ -117,6 +126,10 @@ class NodeEnv : public AgentEnv {
     node_ = node;
     if (!log_) log_ = node_log;
   }
+  // Call it before the parts run. `listener` may be null.
+  void SetChangeListener(std::function<void(const ClusterChange&)> listener) {
+    on_change_ = std::move(listener);
+  }
 
   // Ends every Sleep and Ask, now and later.
   void Stop() { stop_.request_stop(); }
@@ -126,6 +139,9 @@ class NodeEnv : public AgentEnv {
   int64_t UnixMs() const override;
   bool Sleep(std::chrono::milliseconds pause) override;
   void Log(const LogRecord& record) override { log_(record); }
+  void OnClusterChange(const ClusterChange& change) override {
+    if (on_change_) on_change_(change);
+  }
   std::shared_ptr<const NodeView> View() const override { return node_->View(); }
   bool IsResponsive() const override { return node_->IsResponsive(std::chrono::milliseconds(200)); }
   TrustStoreRef Trust() const override { return node_->Trust(); }
@@ -179,6 +195,7 @@ class NodeEnv : public AgentEnv {
  private:
   Node* node_;
   LogSink log_;
+  std::function<void(const ClusterChange&)> on_change_;
   std::stop_source stop_;
 };
 

@@ -14,6 +14,10 @@
 namespace sotto {
 
 class AgentAdmin;
+struct ClusterChange;
+namespace lease {
+struct HolderChange;
+}
 
 // What only a server asks of an agent.
 struct AgentHost {
@@ -26,6 +30,9 @@ struct AgentHost {
   bool keeps_events_for_watch = false;
   // Runs right after AgentOptions::configure_node. May be null.
   std::function<void(InternalNodeOptions&)> finish_node_options{};
+  // These two run on any thread, before the change is logged. They must not block, and may be null.
+  std::function<void(const lease::HolderChange&)> on_holder_change{};
+  std::function<void(const ClusterChange&)> on_cluster_change{};
 };
 
 class AgentInternals {

@@ -168,7 +168,7 @@ bool WasOnlyMember(const FirstContacts& contacts, const AgentParts& parts) {
          roster.damage().ok() && roster.Down().empty() && roster.Get()->gone.empty();
 }
 
-absl::Status MakeLeases(AgentParts& parts) {
+absl::Status MakeLeases(const AgentHost& host, AgentParts& parts) {
   const AgentConfig& config = parts.config;
   SOTTO_ASSIGN_OR_RETURN(const uint64_t lease_seed, RandomSeed64());
   const auto post = [&parts](std::function<void()> callback) {
@@ -184,6 +184,7 @@ absl::Status MakeLeases(AgentParts& parts) {
   lease_options.report_change = [&parts](const std::string& action) {
     parts.disk_queue.Post([&parts, action] { ReportChange(*parts.env, action); });
   };
+  lease_options.on_holder_change = host.on_holder_change;
   lease_options.cluster = config.node.cluster;
   if (IsServerStore(config)) lease_options.database = parts.database;
   if (UsesDatabaseLocks(config)) {
@@ -243,9 +244,10 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.io = &parts.protocol_loop->io();
   options.callbacks_io = nullptr;
   options.post_callback = std::bind_front(&CallbackThread::Post, &parts.callbacks);
-  SOTTO_RETURN_IF_ERROR(MakeLeases(parts));
+  SOTTO_RETURN_IF_ERROR(MakeLeases(host, parts));
   options.has_database_locks = UsesDatabaseLocks(config);
   options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
+  parts.node_env.SetChangeListener(host.on_cluster_change);
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   auto node = NodeInternals::Start(std::move(options));
   if (!node.ok()) return InTlsSettings(node.status());

@@ -22,6 +22,7 @@ NodeContext::NodeContext(const InternalNodeOptions& options,
       disk_runner_(options.post_disk_work ? std::make_shared<CallbackRunner>(options.post_disk_work)
                                           : runner_),
       reporter_(options.log),
+      on_sync_(options.on_sync),
       cache_(std::move(trust), StatementCacheOptions(), options.shared_cache),
       protocol_(options_, std::move(self), static_cast<uint32_t>(options.join.size()), options.seed,
                 SteadyNow()) {

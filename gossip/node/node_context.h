@@ -63,6 +63,9 @@ class NodeContext {
   ReachedAddresses& reached() { return reached_; }
   const ReachedAddresses& reached() const { return reached_; }
   NodeStats& stats() { return reporter_.stats(); }
+  void OnSync(const SyncReport& report) const {
+    if (on_sync_) on_sync_(report);
+  }
   const std::shared_ptr<CallbackRunner>& runner() const { return runner_; }
   // The same as runner() unless NodeOptions::post_disk_work is set.
   const std::shared_ptr<CallbackRunner>& disk_runner() const { return disk_runner_; }
@@ -128,6 +131,7 @@ class NodeContext {
   const std::shared_ptr<CallbackRunner> disk_runner_;
   const std::shared_ptr<std::atomic<int>> disk_queue_size_ = std::make_shared<std::atomic<int>>(0);
   NodeReporter reporter_;
+  const std::function<void(const SyncReport&)> on_sync_;
   StatementCache cache_;
   Protocol protocol_;
   ReachedAddresses reached_;

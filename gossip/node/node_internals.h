@@ -25,6 +25,15 @@ namespace sotto {
 class BusDriver;
 class CallbackRunner;
 class MessageReceivers;
+enum class SyncReason : uint8_t;
+
+// How a sync that this node began with another node has ended.
+struct SyncReport {
+  SyncReason reason{};
+  std::string peer;  // its name, or its address if it did not answer
+  bool has_succeeded = false;
+  std::string error{};
+};
 
 // A callback that runs under the node's lock must neither block nor call the node.
 struct InternalNodeOptions : NodeOptions {
@@ -48,6 +57,8 @@ struct InternalNodeOptions : NodeOptions {
   std::function<void(const std::vector<UserEvent>& events)> on_join_history{};
   // The same for each event that a later sync brings. It may be as old, but is not marked so.
   std::function<void(const Hash256& id)> on_synced_event{};
+  // Runs under the node's lock.
+  std::function<void(const SyncReport&)> on_sync{};
 };
 
 class NodeInternals {

@@ -3,7 +3,10 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "gossip/agent/agent_env.h"
 #include "gossip/agent/certs/issuer.h"
+#include "gossip/agent/lease/lease_service.h"
 #include "gossip/agent/settings.h"
 #include "gossip/base/clock.h"
 #include "gossip/server/evidence_text.h"
@@ -41,8 +44,7 @@ void EventOutput::LoadHandlers(const Config& config, InternalNodeOptions& node) 
 }
 
 void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view) {
-  const LogRecord record = ToLogRecord(event);
-  log_->Write(record);
+  log_->Write(ToLogRecord(event));
   RingEvent shown = ToRingEvent(event, UnixMillis());
   if (event.kind == EventKind::kSuspected || event.kind == EventKind::kDied) {
     const std::string evidence = LastEvidence(agent.node().CasesOf(event.member));
@@ -57,21 +59,26 @@ void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view
     }
   }
   events_.Append(std::move(shown));
-  if (agent.MayActOn(event)) handlers_.OnEvent(record.event, event, member);
+  if (agent.MayActOn(event)) handlers_.OnEvent(FullEventName(event.kind), event, member);
 }
 
-void EventOutput::OnRecord(const LogRecord& record) {
-  const bool has_ended = record.event == "lock_released" || record.event == "lock_expired";
-  if (!has_ended && record.event != "lock_acquired" && record.event != "cluster_changed") return;
-  RingEvent shown{.unix_ms = UnixMillis(), .event = record.event};
-  for (const auto& [key, value] : record.fields) {
-    if (key == "member") shown.member = value;
-    if (key == "action") shown.detail = value;
-    if (key == "lock") shown.detail += "lock " + value;
-    if (key == "fence") shown.detail += ", token " + value;
-    if (key == "held_s" && has_ended) shown.detail += ", held for " + value + " s";
+void EventOutput::OnHolderChange(const lease::HolderChange& change) {
+  const lease::GrantInfo& grant = change.grant;
+  RingEvent shown{.unix_ms = UnixMillis(),
+                  .event = LockEventName(change.type),
+                  .member = grant.member,
+                  .detail = absl::StrCat("lock ", grant.name, ", token ", grant.token)};
+  if (change.type != lease::HolderChange::Type::kAcquired) {
+    absl::StrAppend(&shown.detail, ", held for ", grant.age.seconds(), " s");
   }
   events_.Append(std::move(shown));
+}
+
+void EventOutput::OnClusterChange(const ClusterChange& change) {
+  events_.Append({.unix_ms = UnixMillis(),
+                  .event = ClusterChange::kEventName,
+                  .member = change.member,
+                  .detail = change.action});
 }
 
 void EventOutput::OnUserEvent(const UserEvent& event) {

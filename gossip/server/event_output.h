@@ -4,6 +4,7 @@
 #ifndef SOTTO_GOSSIP_SERVER_EVENT_OUTPUT_H_
 #define SOTTO_GOSSIP_SERVER_EVENT_OUTPUT_H_
 
+#include "gossip/agent/agent_internals.h"
 #include "gossip/node/node_internals.h"
 #include "gossip/server/config/config.h"
 #include "gossip/server/event_ring.h"
@@ -23,8 +24,9 @@ class EventOutput {
   void LoadHandlers(const Config& config, InternalNodeOptions& node);
 
   void OnEvent(Agent& agent, const Event& event, const NodeView& view);
-  // Adds changes of a lock's holder to the history, and ignores other records.
-  void OnRecord(const LogRecord& record);
+  // These two only add to the history, because the agent logs the change.
+  void OnHolderChange(const lease::HolderChange& change);
+  void OnClusterChange(const ClusterChange& change);
   void OnUserEvent(const UserEvent& event);
   // Responders get only a query that neither a handler nor the embedding program answers. If none
   // of them wants it, the node replies that it is unhandled.

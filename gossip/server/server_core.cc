@@ -106,7 +106,9 @@ absl::Status ServerCore::StartAgent() {
       .accept_rollback = options_.accept_rollback,
       .member_allow = host_.member_allow,
       .keeps_events_for_watch = is_embedded && !options_.on_user_event,
-      .finish_node_options = std::bind_front(&ServerCore::FinishNodeOptions, this, options.log)};
+      .finish_node_options = std::bind_front(&ServerCore::FinishNodeOptions, this, options.log),
+      .on_holder_change = std::bind_front(&EventOutput::OnHolderChange, &output_),
+      .on_cluster_change = std::bind_front(&EventOutput::OnClusterChange, &output_)};
   auto agent = AgentInternals::Start(std::move(options), host);
   if (!agent.ok()) mark_if_unused();  // a failed start can create the directory
   SOTTO_ASSIGN_OR_RETURN(agent_, std::move(agent));
@@ -120,11 +122,7 @@ AgentOptions ServerCore::OptionsOfAgent() {
   AgentOptions options;
   static_cast<AgentConfig&>(options) = config_;
   options.never_stale = config_.catalog.never_stale;
-  options.log = [this](const LogRecord& record) {
-    output_.OnRecord(record);
-    state_syncs_.OnRecord(record, StateSyncWatch::Clock::now());
-    log_->Write(record);
-  };
+  options.log = [this](const LogRecord& record) { log_->Write(record); };
   options.configure_node = [this](NodeOptions& node) {
     node.software = BuildVersion();
     node.tags.clear();
@@ -155,6 +153,9 @@ void ServerCore::FinishNodeOptions(const LogSink& log, InternalNodeOptions& node
   ConfigureServices(node, log);
   ConfigureTags(node, log);
   output_.LoadHandlers(config_, node);  // the directory is locked now
+  node.on_sync = [this](const SyncReport& report) {
+    state_syncs_.OnSync(report, StateSyncWatch::Clock::now());
+  };
 }
 
 // Adds the operator's tags to the program's.

@@ -56,6 +56,26 @@ class MessageSearches(unittest.TestCase):
             self.assertEqual(messages("cmd/a.cc", code + "\n"), [])
 
 
+class LogReads(unittest.TestCase):
+    def test_only_the_log_and_tests_read_a_record(self):
+        for code in ['if (record.event == "sync") Reset();',
+                     "void F(const LogRecord& line) { for (auto& one : line.fields) Use(one); }",
+                     "void F(LogRecord* last) { is_bad = last->level >= LogLevel::kWarn; }",
+                     "const auto line = ToLogRecord(event);\nRun(line.event);",
+                     "std::ranges::count(lines, name, &LogRecord::event);",
+                     "if (FormatRecord(line).contains(name)) return;"]:
+            self.assertIn("reads a log record", messages("gossip/a.cc", code + "\n")[0])
+            self.assertIn("reads a log record", messages("cmd/a.cc", code + "\n")[0])
+            self.assertEqual(messages("tests/a.cc", code + "\n"), [])
+            self.assertEqual(messages("gossip/server/log/log.cc", code + "\n"), [])
+
+    def test_a_record_may_be_built_and_passed_on(self):
+        for code in ['record.fields.emplace_back("peer", peer);', "record.level = LogLevel::kWarn;",
+                     "record.event =\n    Name();", "void F(const LogRecord& line) { log(line); }",
+                     'if (change.event == "died") return;']:
+            self.assertEqual(messages("gossip/a.cc", code + "\n"), [])
+
+
 class Functions(unittest.TestCase):
     def spans(self, code):
         return list(tidy_rules.functions_of(tidy_rules.strip_code(code)))

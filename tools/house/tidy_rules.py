@@ -6,7 +6,7 @@ import functools
 import os
 import re
 
-from house import core_sources, doc_links, message_searches, python_client, review_guide
+from house import core_sources, doc_links, log_reads, message_searches, python_client, review_guide
 
 LINE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -237,6 +237,7 @@ def _sources(path, text):
     code = strip_code(text)
     yield from _includes(path, text)
     yield from _upward(path, text)
+    yield from log_reads.check(path, code)
     if path.startswith(PUBLIC):
         yield from _public_header(path, text)
     for first, last in functions_of(code):

@@ -11,8 +11,14 @@ namespace {
 constexpr char kChangeTopic[] = "cluster-changed";
 constexpr size_t kChangeBytesMax = 512;
 
-LogRecord ChangeRecord(const std::string& member, const std::string& action) {
-  return {LogLevel::kInfo, "cluster_changed", {{"member", member}, {"action", action}}};
+// `sent` is the result of telling the members.
+void ShowChange(AgentEnv& env, const ClusterChange& change, const absl::Status& sent = {}) {
+  env.OnClusterChange(change);
+  LogRecord record{LogLevel::kInfo,
+                   ClusterChange::kEventName,
+                   {{"member", change.member}, {"action", change.action}}};
+  if (!sent.ok()) record.fields.emplace_back("not_announced", std::string(sent.message()));
+  env.Log(record);
 }
 
 }  // namespace
@@ -24,14 +30,12 @@ void ReportChange(AgentEnv& env, const std::string& action) {
   query.acks = false;
   query.timeout = std::chrono::seconds(5);
   const absl::Status sent = env.Tell(query);
-  LogRecord record = ChangeRecord(OwnNameIn(*env.View()), action);
-  if (!sent.ok()) record.fields.emplace_back("not_announced", std::string(sent.message()));
-  env.Log(record);
+  ShowChange(env, {OwnNameIn(*env.View()), action}, sent);
 }
 
 void ServeChangeReports(AgentEnv* env, AgentQueries* queries) {
   queries->Register(kChangeTopic, [env](const std::string& from, const std::string& action) {
-    if (from != OwnNameIn(*env->View())) env->Log(ChangeRecord(from, EscapeToAscii(action)));
+    if (from != OwnNameIn(*env->View())) ShowChange(*env, {from, EscapeToAscii(action)});
     return std::string();
   });
 }

@@ -260,15 +260,20 @@ void LeaseService::Stop() {
 
 // ---- health -------------------------------------------------------------------------------------
 
+const char* LockEventName(lease::HolderChange::Type type) {
+  constexpr std::array kNames = {"lock_acquired", "lock_released", "lock_expired"};
+  return kNames[std::to_underlying(type)];
+}
+
 void LeaseService::OnHolderChange(const lease::HolderChange& change) {
   using Type = lease::HolderChange::Type;
-  constexpr const char* kEvents[] = {"lock_acquired", "lock_released", "lock_expired"};
   const lease::GrantInfo& grant = change.grant;
   // After a restart or a cut, a voter learns again who holds each lock. That is no change.
   const bool is_known = change.type == Type::kAcquired && grant.is_restored;
   if (!is_known && change.type != Type::kUnknown) {
+    if (options_.on_holder_change) options_.on_holder_change(change);
     options_.log({change.type == Type::kExpired ? LogLevel::kWarn : LogLevel::kInfo,
-                  kEvents[static_cast<size_t>(change.type)],
+                  LockEventName(change.type),
                   {{"lock", grant.name},
                    {"member", grant.member},
                    {"fence", std::to_string(grant.token)},

@@ -38,6 +38,9 @@ class VoterChangeGuard;
 // Whether the file `leases` makes the host `name` a voter. False if it cannot be read.
 bool IsStoredLockVoter(const std::string& state_dir, const std::string& name);
 
+// The name of the change in the log and the event history. `type` must not be kUnknown.
+const char* LockEventName(lease::HolderChange::Type type);
+
 class LeaseService {
  public:
   struct Options {
@@ -55,6 +58,7 @@ class LeaseService {
     std::shared_ptr<Database> database{};    // null unless it is on a server
     std::shared_ptr<LeaseRows> rows{};       // set: the database grants the locks
     std::shared_ptr<ServerWatch> servers{};  // set with `rows`
+    std::function<void(const lease::HolderChange&)> on_holder_change{};  // as in AgentHost
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.

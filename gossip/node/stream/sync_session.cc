@@ -174,22 +174,23 @@ void ReportSync(NodeContext& context, const SyncResult& result, SyncReason reaso
   stats.syncs_merged += merged;
   stats.syncs_equal += equal;
   stats.syncs_busy += result.outcome == SyncOutcome::kBusy;
-  stats.syncs_failed += !merged && !equal && result.outcome != SyncOutcome::kBusy &&
-                        result.outcome != SyncOutcome::kSelf;
-  std::vector<std::pair<std::string, std::string>> fields = {
-      {"peer", result.answered ? result.peer.name : target},
-      {"reason", std::string(ToString(reason))}};
+  if (result.outcome == SyncOutcome::kSelf) return;
+  stats.syncs_failed += !merged && !equal && result.outcome != SyncOutcome::kBusy;
+  const SyncReport report{reason, result.answered ? result.peer.name : target, merged || equal,
+                          std::string(result.status.message())};
+  context.OnSync(report);
+  LogFields fields = {{"peer", report.peer}, {"reason", std::string(ToString(reason))}};
   if (!tls.empty()) fields.emplace_back("tls", tls);
-  if (merged || equal) {
+  if (report.has_succeeded) {
     const auto took = std::chrono::steady_clock::now() - begun;
     fields.emplace_back("result", merged ? "merged" : "equal");
     fields.emplace_back(
         "ms", absl::StrCat(std::chrono::duration_cast<std::chrono::milliseconds>(took).count()));
     const LogLevel level = reason == SyncReason::kState ? LogLevel::kDebug : LogLevel::kInfo;
     context.reporter().Log(level, "sync", std::move(fields));
-  } else if (result.outcome != SyncOutcome::kSelf) {
+  } else {
     fields.emplace_back("code", ErrorCode(result.status));
-    fields.emplace_back("error", std::string(result.status.message()));
+    fields.emplace_back("error", report.error);
     const bool no = result.outcome == SyncOutcome::kRefused;
     context.reporter().Log(no ? LogLevel::kWarn : LogLevel::kInfo,
                            no ? "sync_refused" : "sync_failed", std::move(fields));

@@ -89,12 +89,15 @@ RingEvent ToRingEvent(const ReceivedQuery& query, int64_t unix_ms) {
           .said = RingSaid{query.name, query.payload, 0, false}};
 }
 
+std::string FullEventName(EventKind kind) {
+  return absl::StrCat(LookOf(kind).about_self ? "node_" : "member_", std::string(ToString(kind)));
+}
+
 LogRecord ToLogRecord(const Event& event) {
   const Look look = LookOf(event.kind);
   LogRecord record;
   record.level = look.level;
-  record.event =
-      absl::StrCat(look.about_self ? "node_" : "member_", std::string(ToString(event.kind)));
+  record.event = FullEventName(event.kind);
   if (!event.member.empty()) record.fields.emplace_back("member", event.member);
   if (event.incarnation.value() != 0) {
     record.fields.emplace_back("incarnation", absl::StrCat(event.incarnation.boot_number(), ".",

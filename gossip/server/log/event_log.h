@@ -3,6 +3,7 @@
 #define SOTTO_GOSSIP_SERVER_LOG_EVENT_LOG_H_
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "gossip/server/event_ring.h"
@@ -16,6 +17,9 @@ namespace sotto {
 RingEvent ToRingEvent(const Event& event, int64_t unix_ms);
 RingEvent ToRingEvent(const UserEvent& event, int64_t unix_ms);
 RingEvent ToRingEvent(const ReceivedQuery& query, int64_t unix_ms);
+
+// `member_joined`, or `node_isolated` for this node. The log and the handlers use this name.
+std::string FullEventName(EventKind kind);
 
 // `member_joined member=gw-2 incarnation=3.1`; about this node, `node_isolated …`. What an operator
 // should look at is a warning; what happens in every healthy cluster is not.

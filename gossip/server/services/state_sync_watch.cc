@@ -1,7 +1,5 @@
 #include "gossip/server/services/state_sync_watch.h"
 
-#include <string_view>
-
 #include "gossip/agent/findings/services.h"
 #include "gossip/protocol/action.h"
 
@@ -13,27 +11,17 @@ constexpr std::chrono::seconds kSyncFailureSpan{30};
 // another member's sync has repaired the state.
 constexpr std::chrono::seconds kSyncFailureExpiry{60};
 
-std::string RecordField(const LogRecord& record, std::string_view name) {
-  for (const auto& [key, value] : record.fields) {
-    if (key == name) return value;
-  }
-  return "";
-}
-
 }  // namespace
 
-void StateSyncWatch::OnRecord(const LogRecord& record, Clock::time_point now) {
-  const bool has_failed = record.event == "sync_failed" || record.event == "sync_refused";
-  if (!has_failed && record.event != "sync") return;
-  if (RecordField(record, "reason") != ToString(SyncReason::kState)) return;
+void StateSyncWatch::OnSync(const SyncReport& report, Clock::time_point now) {
+  if (report.reason != SyncReason::kState) return;
   const std::lock_guard lock(mutex_);
-  if (!has_failed) {
+  if (report.has_succeeded) {
     failures_.reset();
     return;
   }
   const bool continues = failures_ && now - failures_->last <= kSyncFailureExpiry;
-  failures_ = Failures{continues ? failures_->first : now, now, RecordField(record, "peer"),
-                       RecordField(record, "error")};
+  failures_ = Failures{continues ? failures_->first : now, now, report.peer, report.error};
 }
 
 void StateSyncWatch::AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) const {

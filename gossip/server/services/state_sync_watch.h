@@ -1,7 +1,7 @@
 // Notices that this node's state syncs keep failing, which leaves its copy of the other members'
-// state and services out of date. It reads the node's log records about syncs.
+// state and services out of date.
 //
-// Ownership: it must outlive the node whose records it receives. Threads: safe. Errors: none.
+// Ownership: it must outlive the node whose reports it receives. Threads: safe. Errors: none.
 #ifndef SOTTO_GOSSIP_SERVER_SERVICES_STATE_SYNC_WATCH_H_
 #define SOTTO_GOSSIP_SERVER_SERVICES_STATE_SYNC_WATCH_H_
 
@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "gossip/node/node_internals.h"
 #include "sotto/health_note.h"
-#include "sotto/log.h"
 
 namespace sotto {
 
@@ -20,8 +20,8 @@ class StateSyncWatch {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // Takes every record, at any level.
-  void OnRecord(const LogRecord& record, Clock::time_point now);
+  // Ignores the syncs that have another reason than the state.
+  void OnSync(const SyncReport& report, Clock::time_point now);
   // Adds STATE_SYNC_FAILING once the failures span 30 s without a success between them.
   void AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) const;
 

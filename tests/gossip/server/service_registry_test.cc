@@ -22,6 +22,7 @@
 
 #include "gossip/agent/document/document_file.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/protocol/action.h"
 #include "gossip/server/services/process_reports.h"
 #include "gossip/server/services/service_file.h"
 #include "gossip/server/services/state_sync_watch.h"
@@ -698,26 +699,26 @@ TEST_F(Registry, ADamagedFileIsKeptAndReportedUntilItsCopyIsDeleted) {
 TEST(StateSyncWatch, WarnsWhileStateSyncsKeepFailing) {
   StateSyncWatch watch;
   const auto at = [](int s) { return StateSyncWatch::Clock::time_point(std::chrono::seconds(s)); };
-  const auto log = [&](int s, const char* event, const char* reason = "state") {
-    watch.OnRecord({LogLevel::kInfo, event, {{"peer", "n2"}, {"reason", reason}}}, at(s));
+  const auto sync = [&](int s, bool has_succeeded, SyncReason reason = SyncReason::kState) {
+    watch.OnSync({reason, "n2", has_succeeded}, at(s));
   };
   const auto warning = [&](int s) {
     std::vector<HealthNote> notes;
     watch.AddNotes(at(s), &notes);
     return notes.empty() ? "" : notes[0].text;
   };
-  log(0, "sync_failed");
-  log(30, "sync_failed", "retry");
+  sync(0, false);
+  sync(30, false, SyncReason::kRetry);
   EXPECT_EQ(warning(31), "");
-  log(32, "sync_failed");
-  log(33, "sync", "routine");
+  sync(32, false);
+  sync(33, true, SyncReason::kRoutine);
   EXPECT_THAT(warning(34), HasSubstr("TCP to n2"));
   EXPECT_EQ(warning(100), "");
-  log(100, "sync_failed");
+  sync(100, false);
   EXPECT_EQ(warning(100), "");
-  log(130, "sync_refused");
+  sync(130, false);
   EXPECT_THAT(warning(130), HasSubstr("30 s"));
-  log(131, "sync");
+  sync(131, true);
   EXPECT_EQ(warning(131), "");
 }
 
