@@ -144,10 +144,7 @@ Answer PostTags(const Call& call, const api::TagsRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(
       const TagsOutcome outcome,
       call.backend.ChangeTags(TagsFrom(request.set), request.unset, request.persist));
-  // The keys in `data` are the tags, so `changed` goes into the envelope.
-  std::string response = TagsJson(CurrentObserver(call.backend), outcome.tags);
-  return response.insert(response.rfind('}'),
-                         outcome.is_changed ? R"(,"changed":true)" : R"(,"changed":false)");
+  return TagsJson(CurrentObserver(call.backend), outcome.tags, outcome.is_changed);
 }
 
 Answer PostJoin(const Call& call, const api::JoinRequest& request) {

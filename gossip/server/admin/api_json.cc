@@ -333,8 +333,12 @@ std::string EvictJson(const Observer& observer, std::string_view name,
                   .warnings = ToApiWarnings(outcome.warnings)});
 }
 
-std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags) {
-  return Respond(api::kGetTags, observer, AdminToApi(tags));
+std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags,
+                     std::optional<bool> changed) {
+  api::Envelope envelope = EnvelopeOf(observer, /*complete=*/true);
+  envelope.changed = changed;
+  const api::Map<std::string> data = AdminToApi(tags);
+  return api::WriteResponse(api::kGetTags, envelope, &data);
 }
 
 std::string CertsJson(const DaemonSnapshot& s) {

@@ -5,6 +5,7 @@
 #define SOTTO_GOSSIP_SERVER_ADMIN_API_JSON_H_
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,7 +31,8 @@ std::string EventsJson(const Observer& observer, const EventRing::Page& page);
 // One event without an envelope, as the stream sends it.
 std::string EventJson(const RingEvent& event);
 std::string EvictJson(const Observer& observer, std::string_view name, const EvictOutcome& outcome);
-std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags);
+std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags,
+                     std::optional<bool> changed = std::nullopt);
 std::string CertsJson(const DaemonSnapshot& snapshot);
 std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCertificate>& all);
 std::string CaJson(const Observer& observer, const CaStatus& status);

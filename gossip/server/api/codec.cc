@@ -194,11 +194,13 @@ void ReadValue(const json::value& json, const Type& type, void* value) {
 
 std::string WriteResponse(const Route& route, Envelope envelope, const void* data) {
   envelope.schema = route.schema;
-  // `next` follows `data` on the wire.
+  // These two follow `data` on the wire.
   const std::optional<uint64_t> next = std::exchange(envelope.next, std::nullopt);
+  const std::optional<bool> changed = std::exchange(envelope.changed, std::nullopt);
   json::value out = ToJson(envelope);
   out.get_object()["data"] = WriteValue(route.data(), data);
   if (next) out.get_object()["next"] = *next;
+  if (changed) out.get_object()["changed"] = *changed;
   return JsonLine(out);
 }
 

@@ -21,7 +21,8 @@ constexpr Rules kEventNames{
 }  // namespace
 
 SOTTO_MESSAGE(Envelope, "", SOTTO_FIELD(schema), SOTTO_FIELD(observer),
-              SOTTO_FIELD(as_of, 0, kTime), SOTTO_FIELD(complete), SOTTO_FIELD(next, kOmitIfEmpty));
+              SOTTO_FIELD(as_of, 0, kTime), SOTTO_FIELD(complete), SOTTO_FIELD(next, kOmitIfEmpty),
+              SOTTO_FIELD(changed, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Warning, "warning", SOTTO_FIELD(code),
               SOTTO_FIELD(level, 0, {.values = "yellow red"}), SOTTO_FIELD(text),

@@ -23,6 +23,7 @@ struct Envelope {
   std::string as_of;
   bool complete = true;
   std::optional<uint64_t> next;  // only in a page of events: the number to ask for next
+  std::optional<bool> changed;   // only after a change of tags, whose `data` has no fixed keys
   static const Type& Describe();
 };
 

@@ -72,6 +72,16 @@ TEST(ApiJson, EveryAnswerFitsTheSchema) {
   for (const std::string& answer : answers) EXPECT_EQ(CheckAnswer(answer), "") << answer;
 }
 
+TEST(ApiJson, OnlyAChangeOfTagsSaysWhetherTheyChanged) {
+  const Observer observer{"gw-1", MakeSnapshot().unix_ms};
+  const std::vector<Tag> tags = {{"k", "v"}};
+  EXPECT_THAT(TagsJson(observer, tags), testing::EndsWith(R"("complete":true,"data":{"k":"v"}})"));
+  EXPECT_THAT(TagsJson(observer, tags, false),
+              testing::EndsWith(R"("complete":true,"data":{"k":"v"},"changed":false})"));
+  EXPECT_THAT(TagsJson(observer, tags, true), testing::EndsWith(R"(},"changed":true})"));
+  EXPECT_EQ(CheckAnswer(TagsJson(observer, tags, true)), "");
+}
+
 TEST(ApiJson, EveryAnswerAboutKeysFitsTheSchema) {
   const Observer observer{"gw-1", MakeSnapshot().unix_ms};
   FakeKeys keys;

@@ -56,8 +56,7 @@ absl::StatusOr<int> ChangeTags(Context& context, api::TagsRequest body, const Ta
     complaint.exit = kExitTryAgain;
     return context.Fail(complaint.Add("do", "Fix the cause, then run the same command again."));
   }
-  const boost::json::value* changed = applied.json.as_object().if_contains("changed");
-  return PrintTags(context, changed != nullptr && *changed == true ? applied : *stored);
+  return PrintTags(context, applied.changed == true ? applied : *stored);
 }
 
 absl::StatusOr<int> SetTags(Context& context, const TagFlags& flags) {

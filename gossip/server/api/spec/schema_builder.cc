@@ -75,7 +75,7 @@ json::object SchemaBuilder::ResponseOf(const Route& route) {
   } else {
     properties.erase("next");
   }
-  if (route.schema == kPostTags.schema) properties["changed"] = json::object{{"type", "boolean"}};
+  if (route.schema != kPostTags.schema) properties.erase("changed");
   properties["data"] = Of(route.data());
   return Define(route.schema, std::move(schema));
 }
