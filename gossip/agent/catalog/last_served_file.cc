@@ -118,14 +118,14 @@ Duration LastServedFile::PauseAfter(size_t instances) {
 }
 
 std::vector<StoredInstance> LastServedFile::Load() {
-  const std::string path = file_.path();
+  const std::string path = directory_.PathOf(StateFile::kLastServed);
   std::error_code error;
   const auto written = std::filesystem::last_write_time(path, error);
   if (error) return {};
   const bool is_recent = written >= std::filesystem::file_time_type::clock::now() - kAgeMax;
   const std::string bytes = ReadPlainFile(path, kLastServedBytesMax).value_or("");
   // Refresh must not make an old file look recent.
-  if (is_recent) bytes_ = bytes;
+  if (const MutexLock lock(mutex_); is_recent) bytes_ = bytes;
   lists::Lists message;
   if (!message.ParseFromString(CheckedBody(kInstanceListsHeader, bytes).value_or(""))) return {};
   std::vector<StoredInstance> instances;
@@ -149,21 +149,34 @@ std::vector<StoredInstance> LastServedFile::Load() {
 }
 
 void LastServedFile::Save(const LastServedContent& content) {
-  if (content.size() == 0 && bytes_.empty()) return;
   std::string encoded = content.Encode();
-  if (encoded == bytes_) return Refresh();
+  const MutexLock lock(mutex_);
+  if (content.size() == 0 && bytes_.empty()) return;
+  const bool has_changed = encoded != bytes_;
   bytes_ = std::move(encoded);
-  Write();
+  WriteIfDue(has_changed);
 }
 
 void LastServedFile::Refresh() {
-  if (bytes_.empty() || std::chrono::steady_clock::now() < next_refresh_) return file_.Retry();
-  Write();
+  const MutexLock lock(mutex_);
+  if (!bytes_.empty()) WriteIfDue(/*has_changed=*/false);
 }
 
-void LastServedFile::Write() {
-  next_refresh_ = std::chrono::steady_clock::now() + std::chrono::hours(1);
-  file_.Write(bytes_);
+void LastServedFile::WriteIfDue(bool has_changed) {
+  if (const auto now = std::chrono::steady_clock::now(); has_changed || now >= next_refresh_) {
+    next_refresh_ = now + std::chrono::hours(1);
+    file_.MarkChanged();
+  }
+  file_.FlushSoon();
+}
+
+absl::Status LastServedFile::WriteFile() {
+  std::string bytes;
+  {
+    const MutexLock lock(mutex_);
+    bytes = bytes_;
+  }
+  return directory_.WriteBytes(StateFile::kLastServed, bytes);
 }
 
 }  // namespace sotto

@@ -14,8 +14,10 @@
 #include <vector>
 
 #include "gossip/agent/background_file.h"
+#include "gossip/base/mutex.h"
 #include "sotto/cluster_state.h"
 #include "sotto/time.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -52,8 +54,8 @@ class LastServedFile {
   // The time between two writes grows with the file. With the agent's tick, it is at most a minute.
   static Duration PauseAfter(size_t instances);
 
-  explicit LastServedFile(const std::string& state_dir)
-      : file_(state_dir, StateFile::kLastServed) {}
+  explicit LastServedFile(const std::string& state_dir) : directory_(state_dir) {}
+  ~LastServedFile() { file_.Close(); }
 
   // The instances are not served, and their members count as dead.
   std::vector<StoredInstance> Load();
@@ -63,11 +65,14 @@ class LastServedFile {
   void Refresh();
 
  private:
-  void Write();
+  void WriteIfDue(bool has_changed) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status WriteFile();
 
-  BackgroundFile file_;
-  std::string bytes_;  // of the last Load or Save
+  const StateDirectory directory_;
+  Mutex mutex_;
+  std::string bytes_ ABSL_GUARDED_BY(mutex_);  // of the last Load or Save
   std::chrono::steady_clock::time_point next_refresh_;
+  BackgroundFile file_{[this] { return WriteFile(); }};
 };
 
 }  // namespace sotto

@@ -14,7 +14,6 @@
 #include "gossip/server/key_writers.pb.h"
 #include "gossip/state/last_run_key.h"
 #include "sotto/coded_error.h"
-#include "store/files/checked_file.h"
 
 namespace sotto {
 namespace {
@@ -61,8 +60,8 @@ absl::Status CheckOperatorReserve(const StateEntries& before, const StateEntries
 }  // namespace
 
 StateGuard::StateGuard(const Node& node, const std::string& state_dir)
-    : node_(node), file_(state_dir, StateFile::kStateWriters) {
-  const std::string body = StateDirectory(state_dir).Read(StateFile::kStateWriters).value_or("");
+    : node_(node), directory_(state_dir) {
+  const std::string body = directory_.Read(StateFile::kStateWriters).value_or("");
   std::string bytes;
   key_writers::Keys stored;
   if (!absl::Base64Unescape(body, &bytes) || !stored.ParseFromString(bytes)) return;
@@ -106,20 +105,25 @@ std::vector<std::string> StateGuard::Record(const StateUpdate& update, AppUser u
     if (std::exchange(writers_[key], user) && !user) taken_over.push_back(key);
   }
   if (writers_ == before) return taken_over;
+  file_.MarkChanged();
+  file_.FlushSoon();
+  return taken_over;
+}
+
+absl::Status StateGuard::WriteFile() {
   key_writers::Keys stored;
-  for (const auto& entry : writers_) {
+  for (const std::lock_guard lock(mutex_); const auto& entry : writers_) {
     key_writers::Key& key = *stored.add_keys();
     key.set_name(entry.first);
     if (const AppUser writer = entry.second) key.set_user(*writer);
   }
-  file_.Write(WithChecksum(InfoOf(StateFile::kStateWriters).header,
-                           absl::Base64Escape(stored.SerializeAsString()) + "\n"));
-  return taken_over;
+  return directory_.Write(StateFile::kStateWriters,
+                          absl::Base64Escape(stored.SerializeAsString()) + "\n");
 }
 
 void StateGuard::AddNotes(const std::map<std::string, AppUser>& instance_owners,
                           std::vector<HealthNote>* notes) {
-  file_.Retry();
+  file_.FlushSoon();
   const StateEntriesRef entries = OwnEntries();
   const std::lock_guard lock(mutex_);
   for (const DocumentLimit& limit : kDocumentLimits) {

@@ -18,6 +18,7 @@
 #include "sotto/health_note.h"
 #include "sotto/node.h"
 #include "sotto/state_update.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -25,6 +26,7 @@ class StateGuard {
  public:
   // `node` is borrowed.
   StateGuard(const Node& node, const std::string& state_dir);
+  ~StateGuard() { file_.Close(); }
 
   // Whether `user` may apply the update. An operator always may.
   absl::Status Check(const StateUpdate& update, AppUser user);
@@ -36,11 +38,13 @@ class StateGuard {
 
  private:
   StateEntriesRef OwnEntries() const;
+  absl::Status WriteFile();
 
   const Node& node_;
+  const StateDirectory directory_;
   std::mutex mutex_;
   std::map<std::string, AppUser> writers_;
-  BackgroundFile file_;
+  BackgroundFile file_{[this] { return WriteFile(); }};
 };
 
 }  // namespace sotto

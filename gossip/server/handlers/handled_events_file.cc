@@ -25,21 +25,20 @@ HandledEventsFile::Found HandledEventsFile::Open(const std::string& state_dir, C
 }
 
 void HandledEventsFile::Await(uint64_t change) {
-  if (!directory_) return;
-  std::unique_lock lock(mutex_);
-  write_ended_.wait(lock, [&] { return last_written_ >= change || !is_writing_; });
-  if (last_written_ >= change) return;
-  is_writing_ = true;
-  lock.unlock();
-  const Content content = content_();
-  Write(content);
-  lock.lock();
-  last_written_ = content.last_change;
-  is_writing_ = false;
-  write_ended_.notify_all();
+  if (directory_) file_.Await(change);
 }
 
-void HandledEventsFile::Write(const Content& content) {
+void HandledEventsFile::FlushSoon() {
+  if (directory_) file_.FlushSoon();
+}
+
+void HandledEventsFile::Close() {
+  if (directory_) file_.Close();
+}
+
+absl::Status HandledEventsFile::Write() {
+  const Content content = content_();
+  file_.NoteIncluded(content.last_change);
   std::vector<QueuedEvent*> waiting;
   for (const StoredHandler& handler : content.handlers.list) {
     for (const auto& event : handler.events) waiting.push_back(event.get());
@@ -52,26 +51,10 @@ void HandledEventsFile::Write(const Content& content) {
       directory_->Write(StateFile::kHandledEvents, content.events.Encode(content.handlers)));
   payloads_->Prune(waiting);
   const bool is_retry = std::exchange(has_failed_, !status.ok());
-  if (status.ok()) return;
-  MarkChanged();
-  if (is_retry) return;
+  if (status.ok() || is_retry) return status;
   Warn("handled_events_not_written", status,
        "Make sure that the node can write to " + directory_->path() + ".");
-}
-
-void HandledEventsFile::FlushSoon() {
-  if (const std::lock_guard lock(mutex_); !directory_ || last_written_ >= last_change_) return;
-  if (is_posted_.exchange(true)) return;
-  const bool is_posted = writer_.Post([this] {
-    is_posted_ = false;
-    Flush();
-  });
-  if (!is_posted) is_posted_ = false;
-}
-
-void HandledEventsFile::Close() {
-  writer_.Join();
-  Flush();
+  return status;
 }
 
 void HandledEventsFile::Warn(const std::string& event, const absl::Status& status,

@@ -13,14 +13,12 @@
 #include "gossip/server/renders.pb.h"
 #include "sotto/coded_error.h"
 #include "sotto/error_codes.h"
-#include "store/files/checked_file.h"
-#include "store/files/state_directory.h"
 
 namespace sotto {
 
 ProcessReports::ProcessReports(const std::string& state_dir, Clock::time_point now)
-    : file_(state_dir, StateFile::kRenders) {
-  const std::string body = StateDirectory(state_dir).Read(StateFile::kRenders).value_or("");
+    : directory_(state_dir) {
+  const std::string body = directory_.Read(StateFile::kRenders).value_or("");
   renders::Files stored;
   if (!absl::Base64Unescape(body, &saved_) || !stored.ParseFromString(saved_)) return;
   vips_with_standby_.assign(stored.vips_with_standby().begin(), stored.vips_with_standby().end());
@@ -140,9 +138,18 @@ void ProcessReports::Save(Clock::time_point now) {
   }
   for (const std::string& lock : vips_with_standby_) stored.add_vips_with_standby(lock);
   std::string bytes = stored.SerializeAsString();
-  if (bytes == saved_) return file_.Retry();
+  if (bytes != saved_) file_.MarkChanged();
   saved_ = std::move(bytes);
-  file_.Write(WithChecksum(InfoOf(StateFile::kRenders).header, absl::Base64Escape(saved_) + "\n"));
+  file_.FlushSoon();
+}
+
+absl::Status ProcessReports::WriteFile() {
+  std::string body;
+  {
+    const std::lock_guard lock(mutex_);
+    body = absl::Base64Escape(saved_) + "\n";
+  }
+  return directory_.Write(StateFile::kRenders, body);
 }
 
 }  // namespace sotto

@@ -22,6 +22,7 @@
 #include "gossip/server/api/services/messages.h"
 #include "gossip/server/services/local_service.h"
 #include "sotto/health_note.h"
+#include "store/files/state_directory.h"
 
 namespace sotto {
 
@@ -34,6 +35,7 @@ class ProcessReports {
   static constexpr std::chrono::seconds kStartGrace{30};
 
   ProcessReports(const std::string& state_dir, Clock::time_point now);
+  ~ProcessReports() { file_.Close(); }
 
   // An application replaces or drops only its own reports.
   absl::Status Set(const api::RenderReport& report, Clock::time_point now, AppUser user = {});
@@ -69,11 +71,14 @@ class ProcessReports {
   absl::Status CheckRoom(AppUser user) const;
   void Save(Clock::time_point now);
 
+  absl::Status WriteFile();
+
+  const StateDirectory directory_;
   std::mutex mutex_;
   std::map<Key, Report> reports_;
   std::vector<std::string> vips_with_standby_;  // the oldest first
   std::string saved_;                           // the message in the state file
-  BackgroundFile file_;
+  BackgroundFile file_{[this] { return WriteFile(); }};
 };
 
 }  // namespace sotto

@@ -1,7 +1,7 @@
 #include "gossip/server/services/service_registry.h"
 
 #include <algorithm>
-#include <future>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -181,9 +181,12 @@ void ServiceRegistry::Tick() {
   if (!lock.owns_lock()) return;
   std::erase_if(stopped_checks_, [](const auto& thread) { return thread->has_ended(); });
   SyncChecks();
-  if (!save_status_.ok()) SaveInBackground();
+  if (!save_status_.ok() && !is_stopped_) {
+    writer_.MarkChanged();
+    writer_.FlushSoon();
+  }
   if (unpublished_.empty() || is_retry_queued_.exchange(true)) return;
-  const bool is_posted = saver_.Post([this] {
+  const bool is_posted = worker_.Post([this] {
     is_retry_queued_ = false;
     const std::lock_guard retry_lock(mutex_);
     for (const auto& [id, service] : services_) {
@@ -206,7 +209,8 @@ void ServiceRegistry::Stop(bool for_restart) {
     SyncChecks();
     threads.swap(stopped_checks_);
   }
-  saver_.Join();
+  worker_.Join();
+  writer_.Await(writer_.last_change());  // a later retry would erase the stored health
   const std::lock_guard change(change_mutex_);
   SaveNow(/*with_health=*/for_restart).IgnoreError();  // logged
 }
@@ -423,7 +427,7 @@ ServiceSummary ServiceRegistry::Summary() const {
 
 void ServiceRegistry::RecheckLoss() {
   if (!file_.loss_check().IsDue() || is_loss_check_queued_.exchange(true)) return;
-  const bool is_posted = saver_.Post([this] {
+  const bool is_posted = worker_.Post([this] {
     is_loss_check_queued_ = false;
     file_.loss_check().Step();
   });
@@ -458,26 +462,17 @@ absl::Status ServiceRegistry::SaveNow(bool with_health) {
   return saved;
 }
 
-void ServiceRegistry::SaveInBackground() {
-  if (is_save_queued_.exchange(true)) return;
-  const bool is_posted = saver_.Post([this] {
-    const std::lock_guard change(change_mutex_);
-    is_save_queued_ = false;
-    SaveNow().IgnoreError();  // it becomes a finding, and Tick retries
-  });
-  if (!is_posted) is_save_queued_ = false;
+absl::Status ServiceRegistry::LockAndSave() {
+  const std::lock_guard change(change_mutex_);
+  return SaveNow();
 }
 
 // The save continues after the timeout, and the caller's thread is free for other commands.
 absl::Status ServiceRegistry::SaveWithTimeout() {
-  const auto promise = std::make_shared<std::promise<absl::Status>>();
-  std::future<absl::Status> saved = promise->get_future();
-  const bool is_posted = drain_saver_.Post([this, promise] {
-    const std::lock_guard change(change_mutex_);
-    promise->set_value(SaveNow());
-  });
-  if (is_posted && saved.wait_for(kDrainSaveTimeout) == std::future_status::ready) {
-    return saved.get();
+  const uint64_t change = writer_.MarkChanged();
+  const bool is_posted = writer_.FlushSoon();
+  if (is_posted) {
+    if (const auto saved = writer_.ResultOf(change, kDrainSaveTimeout)) return *saved;
   }
   const std::lock_guard lock(mutex_);
   save_status_ = CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
@@ -528,7 +523,7 @@ ServiceRegistry::Clock::time_point ServiceRegistry::Expire(const std::string& id
   const Clock::time_point next = now + ToChrono(ttl);  // a new report expires later than this
   const Clock::time_point removal = checks_[id].Removal();
   if (now < removal) return std::min(next, removal);
-  const bool is_posted = saver_.Post([this] { RemoveExpired(); });
+  const bool is_posted = worker_.Post([this] { RemoveExpired(); });
   return is_posted ? next : std::min(next, now + kStartingInterval);
 }
 

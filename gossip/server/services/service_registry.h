@@ -22,6 +22,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/agent/background_file.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/server/services/check_thread.h"
 #include "gossip/server/services/local_service.h"
@@ -99,7 +100,7 @@ class ServiceRegistry {
   // These two need change_mutex_.
   absl::Status StoreAndCommit(const Edit& edit);
   absl::Status SaveNow(bool with_health = false);
-  void SaveInBackground();
+  absl::Status LockAndSave();
   absl::Status SaveWithTimeout();
   absl::StatusOr<LocalService> Drain(const std::string& id, AppUser user);
   absl::StatusOr<LocalService> Undrain(const LocalService& service);
@@ -145,11 +146,10 @@ class ServiceRegistry {
   mutable std::mutex summary_mutex_;  // taken last
   ServiceSummary summary_;
 
-  std::atomic<bool> is_save_queued_{false};
   std::atomic<bool> is_retry_queued_{false};
   std::atomic<bool> is_loss_check_queued_{false};
-  WorkerPool saver_{"sotto-services", 1};
-  WorkerPool drain_saver_{"sotto-drains", 1};  // outlasts Stop(), as a request can
+  WorkerPool worker_{"sotto-services", 1};
+  BackgroundFile writer_{[this] { return LockAndSave(); }};  // outlasts Stop(), as a drain can
 };
 
 }  // namespace sotto
