@@ -1,7 +1,6 @@
 #include "sotto/agent.h"
 
 #include <algorithm>
-#include <mutex>
 #include <utility>
 
 #include "crypto/openssl_check.h"
@@ -13,6 +12,7 @@
 #include "gossip/agent/enroll/enrollment.h"
 #include "gossip/agent/findings/daemon.h"
 #include "gossip/agent/hosts/member_list.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
 #include "sotto/coded_error.h"
@@ -23,8 +23,8 @@ namespace {
 // The parts log from many threads, and never check for null.
 LogSink SerializedLog(LogSink log) {
   if (!log) return [](const LogRecord&) {};
-  return [sink = std::move(log), mutex = std::make_shared<std::mutex>()](const LogRecord& record) {
-    const std::lock_guard lock(*mutex);
+  return [sink = std::move(log), mutex = std::make_shared<Mutex>()](const LogRecord& record) {
+    const MutexLock lock(*mutex);
     sink(record);
   };
 }
@@ -82,7 +82,7 @@ Cluster& Agent::cluster() { return *parts_->cluster; }
 
 std::vector<MemberInfo> Agent::Members(bool all) const {
   if (parts_->fork.InChild()) return {};
-  const std::lock_guard lock(parts_->stop_mutex);
+  const MutexLock lock(parts_->stop_mutex);
   if (parts_->is_stopping) return {};
   AgentStatus status;
   status.view = parts_->env->View();
@@ -110,7 +110,7 @@ std::vector<HealthNote> Agent::Problems() const {
   if (const absl::Status status = parts_->fork.Check(); !status.ok()) {
     return {findings::kNodeNotReady.Note(status.message())};
   }
-  const std::lock_guard lock(parts_->stop_mutex);
+  const MutexLock lock(parts_->stop_mutex);
   if (parts_->is_stopping) return {};
   AgentStatus status = parts_->admin.Status();
   parts_->admin.AddNodeFindings(&status);
@@ -119,7 +119,7 @@ std::vector<HealthNote> Agent::Problems() const {
 
 std::vector<HealthFinding> Agent::Findings() const {
   if (parts_->fork.InChild()) return {{Problems().front()}};
-  const std::lock_guard lock(parts_->stop_mutex);
+  const MutexLock lock(parts_->stop_mutex);
   if (parts_->is_stopping) return {};
   return parts_->admin.Findings();
 }

@@ -5,7 +5,6 @@
 #include <future>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <stop_token>
 #include <string>
@@ -189,7 +188,7 @@ std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
     parts.log(StatusRecord(LogLevel::kWarn, "key_row_not_removed", status));
     return false;
   };
-  const std::lock_guard lock(parts.leave_mutex);
+  const MutexLock lock(parts.leave_mutex);
   std::shared_future<bool>& deletion = parts.row_deletion;
   // At the thread limit, the deletion is deferred until FinishLeave or a reset waits for it.
   if (!deletion.valid() || deletion.wait_for(std::chrono::seconds(0)) == std::future_status::ready)
@@ -274,7 +273,7 @@ absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds 
 }
 
 void AgentAdmin::FinishLeave() {
-  const std::lock_guard lock(parts_.leave_mutex);
+  const MutexLock lock(parts_.leave_mutex);
   if (parts_.row_deletion.valid()) parts_.row_deletion.wait();
 }
 

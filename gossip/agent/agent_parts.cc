@@ -308,8 +308,8 @@ void MakeCertificateServices(AgentParts& parts) {
 void PostDeath(const MemberInfo& member, AgentParts& parts) {
   if (parts.events == nullptr) return;
   parts.callbacks.Post([&parts, member] {
-    const std::lock_guard lock(parts.report_mutex);
-    if (parts.is_stopping || parts.eviction_guard->is_evicted()) return;
+    const MutexLock lock(parts.report_mutex);
+    if (!parts.is_reporting || parts.eviction_guard->is_evicted()) return;
     parts.events->ReportMissing(member);
     parts.runner.Wake(parts.hosts.get());  // stores that the death was reported
   });
@@ -540,8 +540,9 @@ AgentParts::~AgentParts() {
   }
   events->Unsubscribe();
   {
-    const std::lock_guard reporting(report_mutex);
-    const std::lock_guard lock(stop_mutex);
+    const MutexLock reporting(report_mutex);
+    const MutexLock lock(stop_mutex);
+    is_reporting = false;
     is_stopping = true;
   }
   join_server->Stop();

@@ -11,7 +11,6 @@
 #include <future>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
@@ -50,6 +49,7 @@
 #include "gossip/agent/reconciler.h"
 #include "gossip/agent/state_loss.h"
 #include "gossip/base/fork_watch.h"
+#include "gossip/base/mutex.h"
 #include "sotto/agent_config.h"
 #include "sotto/node.h"
 #include "store/files/kek_source.h"
@@ -107,11 +107,11 @@ struct AgentParts {
   std::atomic<bool> has_left{false};
   // The node's callbacks can run until the node is destroyed. To use a part that is declared after
   // the node, they must hold the mutex and check the flag.
-  std::mutex stop_mutex;
-  // Replaces stop_mutex for a callback that calls an event consumer, which may take stop_mutex.
-  // The flag changes with both held, this one first.
-  std::mutex report_mutex;
-  bool is_stopping = false;
+  Mutex stop_mutex;
+  bool is_stopping ABSL_GUARDED_BY(stop_mutex) = false;
+  // The same for a callback that calls an event consumer, which may take stop_mutex.
+  Mutex report_mutex;
+  bool is_reporting ABSL_GUARDED_BY(report_mutex) = true;
 
   // The node uses these.
   NodeEnv node_env{nullptr, [this](const LogRecord& record) { log(record); }};
@@ -165,8 +165,8 @@ struct AgentParts {
   std::unique_ptr<EventFeed> events;
 
   // A leave deletes this node's member row in the background.
-  std::mutex leave_mutex;
-  std::shared_future<bool> row_deletion;
+  Mutex leave_mutex;
+  std::shared_future<bool> row_deletion ABSL_GUARDED_BY(leave_mutex);
 };
 
 }  // namespace sotto

@@ -8,13 +8,13 @@ CallbackThread::CallbackThread(std::chrono::milliseconds idle_max)
     : thread_("sotto-callbacks", 1, idle_max) {}
 
 void CallbackThread::Post(std::function<void()> work) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   works_.push_back(std::move(work));
   Begin();
 }
 
 void CallbackThread::Tick() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Begin();
 }
 
@@ -23,17 +23,17 @@ void CallbackThread::Begin() {
   is_running_ = thread_.Post([this] { Run(); });
 }
 
+std::optional<std::function<void()>> CallbackThread::Next() {
+  const MutexLock lock(mutex_);
+  is_running_ = !works_.empty();
+  if (!is_running_) return std::nullopt;
+  std::function<void()> work = std::move(works_.front());
+  works_.pop_front();
+  return work;
+}
+
 void CallbackThread::Run() {
-  std::unique_lock lock(mutex_);
-  while (!works_.empty()) {
-    std::function<void()> work = std::move(works_.front());
-    works_.pop_front();
-    lock.unlock();
-    work();
-    work = nullptr;  // destroys the captures outside the lock
-    lock.lock();
-  }
-  is_running_ = false;
+  while (const auto work = Next()) (*work)();  // the captures are destroyed outside the lock
 }
 
 }  // namespace sotto

@@ -9,8 +9,9 @@
 #include <chrono>
 #include <deque>
 #include <functional>
-#include <mutex>
+#include <optional>
 
+#include "gossip/base/mutex.h"
 #include "gossip/base/worker_pool.h"
 
 namespace sotto {
@@ -25,12 +26,13 @@ class CallbackThread {
   void Tick();
 
  private:
-  void Begin();  // with the mutex held
+  void Begin() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<std::function<void()>> Next();
   void Run();
 
-  std::mutex mutex_;  // guards what follows
-  std::deque<std::function<void()>> works_;
-  bool is_running_ = false;
+  Mutex mutex_;
+  std::deque<std::function<void()>> works_ ABSL_GUARDED_BY(mutex_);
+  bool is_running_ ABSL_GUARDED_BY(mutex_) = false;
   WorkerPool thread_;  // last, so that it is joined before the fields above are destroyed
 };
 

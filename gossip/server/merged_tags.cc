@@ -21,22 +21,26 @@ MergedTags::MergedTags(std::vector<Tag> of_operator, std::vector<Tag> of_program
 }
 
 std::vector<Tag> MergedTags::All() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return WithTagChanges(of_program_, of_operator_, {});
 }
 
 std::vector<Tag> MergedTags::OfOperator() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return of_operator_;
 }
 
+std::vector<Tag> MergedTags::OfProgram() const {
+  const MutexLock lock(mutex_);
+  return of_program_;
+}
+
 std::vector<Tag> MergedTags::AllWith(const std::vector<Tag>& of_operator) const {
-  const std::lock_guard lock(mutex_);
-  return WithTagChanges(of_program_, of_operator, {});
+  return WithTagChanges(OfProgram(), of_operator, {});
 }
 
 absl::Status MergedTags::CheckUnset(const std::vector<std::string>& keys) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const std::string& key : keys) {
     if (std::ranges::count(of_operator_, key, &Tag::key) > 0) continue;
     if (std::ranges::count(of_program_, key, &Tag::key) == 0) continue;
@@ -49,13 +53,13 @@ absl::Status MergedTags::CheckUnset(const std::vector<std::string>& keys) const 
 }
 
 absl::Status MergedTags::SetByOperator(Node& node, const std::vector<Tag>& tags) {
-  const std::lock_guard change(change_mutex_);
-  return Publish(node, tags, of_program_);
+  const MutexLock change(change_mutex_);
+  return Publish(node, tags, OfProgram());
 }
 
 absl::Status MergedTags::SetByProgram(Node& node, const std::vector<Tag>& tags) {
-  const std::lock_guard change(change_mutex_);
-  return Publish(node, of_operator_, tags);
+  const MutexLock change(change_mutex_);
+  return Publish(node, OfOperator(), tags);
 }
 
 absl::Status MergedTags::Publish(Node& node, std::vector<Tag> of_operator,
@@ -63,7 +67,7 @@ absl::Status MergedTags::Publish(Node& node, std::vector<Tag> of_operator,
   const std::vector<Tag> all = WithTagChanges(of_program, of_operator, {});
   SOTTO_RETURN_IF_ERROR(NodeInternals(node).ApplyTags(all));
   on_change_(all);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   of_operator_ = std::move(of_operator);
   of_program_ = std::move(of_program);
   return absl::OkStatus();

@@ -7,11 +7,11 @@
 #define SOTTO_GOSSIP_SERVER_MERGED_TAGS_H_
 
 #include <functional>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/base/mutex.h"
 #include "sotto/node.h"
 
 namespace sotto {
@@ -34,13 +34,15 @@ class MergedTags {
   absl::Status SetByProgram(Node& node, const std::vector<Tag>& tags);
 
  private:
-  absl::Status Publish(Node& node, std::vector<Tag> of_operator, std::vector<Tag> of_program);
+  std::vector<Tag> OfProgram() const;
+  absl::Status Publish(Node& node, std::vector<Tag> of_operator, std::vector<Tag> of_program)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
 
   const Listener on_change_;
-  std::mutex change_mutex_;   // one change at a time
-  mutable std::mutex mutex_;  // taken second; the two lists change with both held
-  std::vector<Tag> of_operator_;
-  std::vector<Tag> of_program_;
+  Mutex change_mutex_;   // one change at a time
+  mutable Mutex mutex_;  // taken second
+  std::vector<Tag> of_operator_ ABSL_GUARDED_BY(mutex_);
+  std::vector<Tag> of_program_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -11,7 +11,6 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <condition_variable>
 #include <map>
-#include <mutex>
 #include <random>
 #include <set>
 #include <thread>
@@ -27,6 +26,7 @@
 #include "gossip/agent/enroll/join_exchange_internal.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/guest.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
@@ -81,8 +81,9 @@ class WaitingListener final : public WaitingIssuer {
   }
 
   bool AwaitRequest(std::chrono::milliseconds timeout) override {
-    std::unique_lock lock(mutex_);
-    return requested_.wait_for(lock, timeout, [this] { return is_requested_; });
+    const MutexLock lock(mutex_);
+    return requested_.wait_for(
+        mutex_, timeout, [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return is_requested_; });
   }
 
  private:
@@ -140,7 +141,7 @@ class WaitingListener final : public WaitingIssuer {
     answer.set_waiting_id(id_);
     const absl::Status sent = channel->Write(answer.SerializeAsString());
     if (token->role() == JoinRole::kIssuer && request.create_id() == id_) {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       is_requested_ = true;
       requested_.notify_all();
     }
@@ -151,9 +152,9 @@ class WaitingListener final : public WaitingIssuer {
   std::string id_;
   std::vector<Descriptor> sockets_;
   Pipe stop_;
-  std::mutex mutex_;  // guards is_requested_
-  bool is_requested_ = false;
-  std::condition_variable requested_;
+  Mutex mutex_;
+  bool is_requested_ ABSL_GUARDED_BY(mutex_) = false;
+  std::condition_variable_any requested_;
   std::atomic<size_t> connections_ = 0;
   WorkerPool workers_{"sotto-waiting", kWaitingConnectionsMax};
   std::thread thread_;

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/events/event_damper.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/mutex.h"
 #include "gossip/protocol/events/send_budget.h"
 
 namespace sotto {
@@ -36,33 +37,36 @@ class EventGate {
       : io_(io), timer_(io), node_(node), tell_(std::move(tell)) {}
 
   void Offer(const Event& event, const NodeView& view) {
-    const std::lock_guard in_order(order_mutex_);
-    std::unique_lock lock(mutex_);
-    const Instant before = damper_.NextDue();
-    const std::optional<Event> admitted = damper_.Admit(event);
-    const bool has_new_deadline = damper_.NextDue() != before;
-    lock.unlock();
+    const MutexLock in_order(order_mutex_);
+    std::optional<Event> admitted;
+    bool has_new_deadline = false;
+    {
+      const MutexLock lock(mutex_);
+      const Instant before = damper_.NextDue();
+      admitted = damper_.Admit(event);
+      has_new_deadline = damper_.NextDue() != before;
+    }
     if (admitted) tell_(*admitted, view);
     if (has_new_deadline) boost::asio::post(io_, [this] { Arm(); });
   }
 
   // Call it after events were missed.
   void Recover(const NodeView& view) {
-    const std::lock_guard in_order(order_mutex_);
-    const std::lock_guard lock(mutex_);
+    const MutexLock in_order(order_mutex_);
+    const MutexLock lock(mutex_);
     damper_.Recover(view.now, view.members);
     boost::asio::post(io_, [this] { Arm(); });
   }
 
   std::vector<std::string> Held() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return damper_.Held();
   }
 
  private:
-  // These two run on the io_context.
+  // These run on the io_context.
   void Arm() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const Instant due = damper_.NextDue();
     if (due == Instant::Never()) {
       timer_.cancel();
@@ -74,12 +78,15 @@ class EventGate {
     });
   }
 
+  std::vector<Event> TakeDue() {
+    const MutexLock lock(mutex_);
+    return damper_.TakeDue(SteadyNow());
+  }
+
   void TellDue() {
     {
-      const std::lock_guard in_order(order_mutex_);
-      std::unique_lock lock(mutex_);
-      const auto due = damper_.TakeDue(SteadyNow());
-      lock.unlock();
+      const MutexLock in_order(order_mutex_);
+      const std::vector<Event> due = TakeDue();
       const std::shared_ptr<const NodeView> view = node_->View();
       for (const Event& event : due) tell_(event, *view);
     }
@@ -90,9 +97,9 @@ class EventGate {
   boost::asio::steady_timer timer_;
   const Node* const node_;
   const Tell tell_;
-  std::mutex order_mutex_;  // keeps the calls of `tell` in order; taken before mutex_
-  std::mutex mutex_;        // guards the damper; never held during `tell`
-  EventDamper damper_;
+  Mutex order_mutex_;  // keeps the calls of `tell` in order; taken before mutex_
+  Mutex mutex_;        // never held during `tell`
+  EventDamper damper_ ABSL_GUARDED_BY(mutex_);
 };
 
 bool IsUrgent(const Event& event) {
@@ -135,10 +142,10 @@ void EventFeed::OnItem(const WatchItem& item) {
   } else if (const auto* event = std::get_if<Event>(&item.body)) {
     gate_->Offer(*event, *item.view);
   } else if (const auto* user_event = std::get_if<UserEvent>(&item.body)) {
-    const std::lock_guard lock(consumer_mutex_);
+    const MutexLock lock(consumer_mutex_);
     if (consumers_.on_user_event) consumers_.on_user_event(*user_event);
   } else if (const auto* query = std::get_if<ReceivedQuery>(&item.body)) {
-    const std::lock_guard lock(consumer_mutex_);
+    const MutexLock lock(consumer_mutex_);
     if (consumers_.on_query) consumers_.on_query(*query);
   }
 }
@@ -159,7 +166,7 @@ void EventFeed::ReportMissing(const MemberInfo& member) {
 
 void EventFeed::OnEvent(const Event& event, const NodeView& view) {
   if (event.kind == EventKind::kKeyTrouble) key_failure_ns_ = SteadyNanos();
-  const std::lock_guard lock(consumer_mutex_);
+  const MutexLock lock(consumer_mutex_);
   consumers_.on_event(event, view);
 }
 

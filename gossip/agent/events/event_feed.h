@@ -9,10 +9,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
+#include "gossip/base/mutex.h"
 #include "sotto/node.h"
 
 namespace sotto {
@@ -58,7 +58,7 @@ class EventFeed {
 
   Node* const node_;
   const Consumers consumers_;
-  std::mutex consumer_mutex_;  // held while a consumer runs
+  Mutex consumer_mutex_;  // held while a consumer runs
   std::atomic<int64_t> key_failure_ns_{0};
   const std::unique_ptr<EventGate> gate_;
   std::unique_ptr<Node::Subscription> subscription_;  // last, so that it ends first

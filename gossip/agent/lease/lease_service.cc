@@ -192,7 +192,7 @@ void LeaseService::Store(const lease::StoredState& state) {
   if (const lease::ListRank before = std::exchange(logged_rank_, state.list.rank);
       before != logged_rank_) {
     if (state.list.Find(options_.name) == nullptr) {
-      const std::lock_guard lock(statistics_mutex_);
+      const MutexLock lock(statistics_mutex_);
       statistics_.clear();
     }
     // A node that has lost its list has no generation to compare. A reset starts at epoch 0.
@@ -220,33 +220,35 @@ void LeaseService::PostWrite(const lease::StoredState& state) {
 
 // If the system grants no thread, the next input tries again.
 void LeaseService::Wake() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   is_woken_ = true;
   changed_.notify_one();
   if (!is_running_ && !is_stopping_) is_running_ = thread_.Post([this] { Run(); });
 }
 
 void LeaseService::Run() {
-  std::unique_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   for (Instant give_up = Instant::Never();;) {
     const bool was_stopping = is_stopping_;
     if (was_stopping) give_up = std::min(give_up, BootNow() + kLastReleasesTime);
     is_woken_ = false;
-    lock.unlock();
+    mutex_.unlock();
     const Instant wake = std::min(driver_->Step(), give_up);
     const bool is_last = was_stopping && (BootNow() >= give_up || !driver_->health().is_releasing);
-    lock.lock();
+    mutex_.lock();
     if (is_last || (wake == Instant::Never() && !is_woken_)) break;
     if (wake == Instant::Never()) continue;
-    changed_.wait_for(lock, std::chrono::nanoseconds((wake - BootNow()).nanos()),
-                      [&] { return is_woken_ || is_stopping_ != was_stopping; });
+    changed_.wait_for(mutex_, std::chrono::nanoseconds((wake - BootNow()).nanos()),
+                      [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+                        return is_woken_ || is_stopping_ != was_stopping;
+                      });
   }
   is_running_ = false;
 }
 
 void LeaseService::Stop() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     is_stopping_ = true;
     changed_.notify_one();
   }
@@ -279,7 +281,7 @@ void LeaseService::OnHolderChange(const lease::HolderChange& change) {
                    {"fence", std::to_string(grant.token)},
                    {"held_s", std::to_string(grant.age.seconds())}}});
   }
-  const std::lock_guard lock(statistics_mutex_);
+  const MutexLock lock(statistics_mutex_);
   LockStatistics& entry = statistics_[grant.name];
   entry.holder = change.type == Type::kAcquired ? grant.member : "";
   entry.changed_unix_ms = UnixMillis();
@@ -293,7 +295,7 @@ void LeaseService::OnHolderChange(const lease::HolderChange& change) {
 
 LockStatisticsByName LeaseService::Statistics() const {
   const LeaseDriver::Health health = driver_->health();
-  const std::lock_guard lock(statistics_mutex_);
+  const MutexLock lock(statistics_mutex_);
   LockStatisticsByName recent = statistics_;
   // A node counts only its own writes to the database, but it reads every holder.
   if (health.is_database) {

@@ -13,7 +13,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -21,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/lease/lock_statistics.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/lease/lease_driver.h"
 #include "sotto/health_note.h"
@@ -108,14 +108,14 @@ class LeaseService {
   std::shared_ptr<LeaseDriver> driver_;
   std::unique_ptr<VoterChangeGuard> change_guard_;
 
-  mutable std::mutex statistics_mutex_;
-  LockStatisticsByName statistics_;
+  mutable Mutex statistics_mutex_;
+  LockStatisticsByName statistics_ ABSL_GUARDED_BY(statistics_mutex_);
 
-  std::mutex mutex_;  // guards the three flags
-  std::condition_variable changed_;
-  bool is_woken_ = false;
-  bool is_running_ = false;
-  bool is_stopping_ = false;
+  Mutex mutex_;
+  std::condition_variable_any changed_;
+  bool is_woken_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_running_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_stopping_ ABSL_GUARDED_BY(mutex_) = false;
   // A slow disk must not delay renewals.
   WorkerPool disk_{"sotto-lease-io", 1};
   WorkerPool thread_{"sotto-leases", 1};

@@ -82,7 +82,7 @@ absl::Status StateGuard::Check(const StateUpdate& update, AppUser user) {
   if (!user) return absl::OkStatus();
   const StateEntriesRef before = OwnEntries();
   SOTTO_ASSIGN_OR_RETURN(const StateEntries after, ApplyStateUpdate(*before, update));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& [key, writer] : writers_) {
     if (writer || !before->contains(key)) continue;
     if (!update.set.contains(key) && after.contains(key)) continue;
@@ -96,7 +96,7 @@ absl::Status StateGuard::Check(const StateUpdate& update, AppUser user) {
 }
 
 std::vector<std::string> StateGuard::Record(const StateUpdate& update, AppUser user) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto before = writers_;
   for (const std::string& key : update.unset) writers_.erase(key);
   std::vector<std::string> taken_over;
@@ -112,10 +112,13 @@ std::vector<std::string> StateGuard::Record(const StateUpdate& update, AppUser u
 
 absl::Status StateGuard::WriteFile() {
   key_writers::Keys stored;
-  for (const std::lock_guard lock(mutex_); const auto& entry : writers_) {
-    key_writers::Key& key = *stored.add_keys();
-    key.set_name(entry.first);
-    if (const AppUser writer = entry.second) key.set_user(*writer);
+  {
+    const MutexLock lock(mutex_);
+    for (const auto& entry : writers_) {
+      key_writers::Key& key = *stored.add_keys();
+      key.set_name(entry.first);
+      if (const AppUser writer = entry.second) key.set_user(*writer);
+    }
   }
   return directory_.Write(StateFile::kStateWriters,
                           absl::Base64Escape(stored.SerializeAsString()) + "\n");
@@ -125,7 +128,7 @@ void StateGuard::AddNotes(const std::map<std::string, AppUser>& instance_owners,
                           std::vector<HealthNote>* notes) {
   file_.FlushSoon();
   const StateEntriesRef entries = OwnEntries();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const DocumentLimit& limit : kDocumentLimits) {
     const size_t used = limit.UsedBy(*entries);
     if (!IsNearlyFull(used, limit.total - limit.reserved)) continue;

@@ -8,12 +8,12 @@
 #define SOTTO_GOSSIP_SERVER_APPS_STATE_GUARD_H_
 
 #include <map>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "gossip/agent/background_file.h"
+#include "gossip/base/mutex.h"
 #include "gossip/server/services/local_service.h"
 #include "sotto/health_note.h"
 #include "sotto/node.h"
@@ -42,8 +42,8 @@ class StateGuard {
 
   const Node& node_;
   const StateDirectory directory_;
-  std::mutex mutex_;
-  std::map<std::string, AppUser> writers_;
+  Mutex mutex_;
+  std::map<std::string, AppUser> writers_ ABSL_GUARDED_BY(mutex_);
   BackgroundFile file_{[this] { return WriteFile(); }};
 };
 

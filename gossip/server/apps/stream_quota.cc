@@ -9,18 +9,18 @@ namespace sotto {
 
 StreamQuota::Slot StreamQuota::Take(int64_t uid) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (open_[uid] == kPerUserMax) return nullptr;
     ++open_[uid];
   }
   return {this, [uid](StreamQuota* quota) {
-            const std::lock_guard lock(quota->mutex_);
+            const MutexLock lock(quota->mutex_);
             if (--quota->open_[uid] == 0) quota->open_.erase(uid);
           }};
 }
 
 void StreamQuota::AddNotes(std::vector<HealthNote>* notes) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   size_t total = 0;
   for (const auto& [uid, count] : open_) {
     total += count;

@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <vector>
 
+#include "gossip/base/mutex.h"
 #include "sotto/health_note.h"
 
 namespace sotto {
@@ -26,8 +26,8 @@ class StreamQuota {
   void AddNotes(std::vector<HealthNote>* notes) const;
 
  private:
-  mutable std::mutex mutex_;
-  std::map<int64_t, size_t> open_;
+  mutable Mutex mutex_;
+  std::map<int64_t, size_t> open_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -4,7 +4,6 @@
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <mutex>
 #include <set>
 #include <utility>
 
@@ -12,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/host_lookup.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/address_flags.h"
@@ -48,11 +48,11 @@ std::vector<HostView::Address> UsableAddresses(const std::vector<InterfaceEntry>
 // addresses, so the previous result then stays in use.
 std::vector<HostView::Address> InterfaceAddresses() {
   struct Latest {
-    std::mutex mutex;
-    std::vector<HostView::Address> addresses;
+    Mutex mutex;
+    std::vector<HostView::Address> addresses ABSL_GUARDED_BY(mutex);
   };
   static Latest* const latest = new Latest;
-  const std::lock_guard lock(latest->mutex);
+  const MutexLock lock(latest->mutex);
   if (const auto entries = ListInterfaces()) latest->addresses = UsableAddresses(*entries);
   return latest->addresses;
 }

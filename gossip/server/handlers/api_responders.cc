@@ -51,11 +51,11 @@ class ApiResponders::Stream final : public HttpStream {
         names_(std::move(names)),
         is_application_(is_application),
         first_event_(std::move(first_event)) {
-    const std::lock_guard lock(owner_->mutex_);
+    const MutexLock lock(owner_->mutex_);
     owner_->streams_.insert(this);
   }
   ~Stream() override {
-    const std::lock_guard lock(owner_->mutex_);
+    const MutexLock lock(owner_->mutex_);
     owner_->streams_.erase(this);
   }
 
@@ -69,7 +69,7 @@ class ApiResponders::Stream final : public HttpStream {
   }
 
   std::string Take() override {
-    const std::lock_guard lock(owner_->mutex_);
+    const MutexLock lock(owner_->mutex_);
     std::string out = std::exchange(first_event_, {});
     for (const auto& one : std::exchange(unsent_, {})) {
       const std::shared_ptr<const Pending> pending = one.lock();
@@ -88,7 +88,7 @@ class ApiResponders::Stream final : public HttpStream {
 };
 
 void ApiResponders::SetListener(std::function<void()> wake) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   wake_ = std::move(wake);
 }
 
@@ -108,7 +108,7 @@ std::vector<ApiResponders::Stream*> ApiResponders::ReceiversOf(const std::string
 }
 
 bool ApiResponders::Offer(const ReceivedQuery& query) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::erase_if(pending_,
                 [now = SteadyNow()](const auto& one) { return one.second->query.deadline <= now; });
   const std::vector<Stream*> receivers = ReceiversOf(query.name);
@@ -125,18 +125,20 @@ bool ApiResponders::Offer(const ReceivedQuery& query) {
 }
 
 absl::Status ApiResponders::Answer(Node& node, const std::string& id, std::string_view payload) {
-  std::unique_lock lock(mutex_);
-  const auto found = pending_.find(id);
-  if (found == pending_.end()) {
-    return CodedError(absl::StatusCode::kNotFound, codes::kQueryUnknown,
-                      "no pending query has this id: the query was already answered or has "
-                      "expired, or the node has restarted");
+  QueryId query;
+  {
+    const MutexLock lock(mutex_);
+    const auto found = pending_.find(id);
+    if (found == pending_.end()) {
+      return CodedError(absl::StatusCode::kNotFound, codes::kQueryUnknown,
+                        "no pending query has this id: the query was already answered or has "
+                        "expired, or the node has restarted");
+    }
+    query = found->second->query.id;
   }
-  const QueryId query = found->second->query.id;
-  lock.unlock();
   // The node accepts one answer before the deadline. One that is too large does not count.
   SOTTO_RETURN_IF_ERROR(node.Answer(query, payload));
-  lock.lock();
+  const MutexLock lock(mutex_);
   pending_.erase(id);
   return absl::OkStatus();
 }

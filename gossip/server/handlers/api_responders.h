@@ -13,7 +13,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
@@ -21,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/base/mutex.h"
 #include "gossip/server/http/http_handler.h"
 #include "sotto/node.h"
 
@@ -48,12 +48,13 @@ class ApiResponders {
     std::string event;  // as the streams send it
   };
 
-  std::vector<Stream*> ReceiversOf(const std::string& name) const;  // needs the mutex
+  std::vector<Stream*> ReceiversOf(const std::string& name) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  std::mutex mutex_;  // guards what follows, and the streams' queues
-  std::function<void()> wake_;
-  std::set<Stream*> streams_;
-  std::map<std::string, std::shared_ptr<const Pending>> pending_;  // by id
+  Mutex mutex_;  // also guards the streams' queues
+  std::function<void()> wake_ ABSL_GUARDED_BY(mutex_);
+  std::set<Stream*> streams_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, std::shared_ptr<const Pending>> pending_ ABSL_GUARDED_BY(mutex_);  // by id
 };
 
 }  // namespace sotto

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/server/text.h"
 #include "sotto/coded_error.h"
@@ -57,41 +58,49 @@ std::shared_ptr<HandlerWorker::Setup> HandlerWorker::MakeSetup(HandlerConfig con
 }
 
 bool HandlerWorker::Offer(const HandlerJobRef& job, bool ignore_limit) {
-  std::unique_lock lock(mutex_);
-  const absl::Status started = EnsureThread();
-  if (!started.ok() && !ignore_limit && !job->is_notice) {
-    lock.unlock();
-    Finish(*setup_, started, "");
-    return false;
+  absl::Status refusal;
+  {
+    const MutexLock lock(mutex_);
+    const absl::Status started = EnsureThread();
+    if (!ignore_limit && !job->is_notice) refusal = started;
+    if (refusal.ok() && (ignore_limit || queue_.HasRoomFor(*job, config().queue))) {
+      queue_.Push(job);
+      // All idle handlers then share one write, which has no payload.
+      if (started.ok() && job->is_stored()) TakeNext();
+      changed_.notify_all();
+      return true;
+    }
   }
-  if (!ignore_limit && !queue_.HasRoomFor(*job, config().queue)) {
-    CountDrop(lock, absl::StrCat("the queue has reached the handler's limit of ",
-                                 config().queue.value_or(HandlerQueue::kUnstoredMax)));
-    return false;
+  if (refusal.ok()) {
+    CountDrop(absl::StrCat("the queue has reached the handler's limit of ",
+                           config().queue.value_or(HandlerQueue::kUnstoredMax)));
+  } else {
+    Finish(*setup_, refusal, "");
   }
-  queue_.Push(job);
-  // All idle handlers then share one write, which has no payload.
-  if (started.ok() && job->is_stored()) TakeNext();
-  changed_.notify_all();
-  return true;
+  return false;
 }
 
 size_t HandlerWorker::QueuedBytes() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return queue_.bytes();
 }
 
 void HandlerWorker::DropNewestUserEvent() {
-  std::unique_lock lock(mutex_);
-  queue_.DropNewestUserEvent();
-  CountDrop(lock, absl::StrCat("the queued user events have reached the limit of ",
-                               HandlerQueue::kAllBytesMax >> 20,
-                               " MiB, and this handler has the longest queue"));
+  {
+    const MutexLock lock(mutex_);
+    queue_.DropNewestUserEvent();
+  }
+  CountDrop(absl::StrCat("the queued user events have reached the limit of ",
+                         HandlerQueue::kAllBytesMax >> 20,
+                         " MiB, and this handler has the longest queue"));
 }
 
-void HandlerWorker::CountDrop(std::unique_lock<std::mutex>& lock, std::string_view reason) {
-  const uint64_t dropped = ++stats_.dropped;
-  lock.unlock();
+void HandlerWorker::CountDrop(std::string_view reason) {
+  uint64_t dropped = 0;
+  {
+    const MutexLock lock(mutex_);
+    dropped = ++stats_.dropped;
+  }
   Warn(codes::kHandlerQueueFull,
        absl::StrCat(config().run.front(), ": ", std::string(reason), "; ", dropped,
                     " dropped so far"),
@@ -99,13 +108,13 @@ void HandlerWorker::CountDrop(std::unique_lock<std::mutex>& lock, std::string_vi
 }
 
 void HandlerWorker::HoldUserEvents(bool hold) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   holds_user_events_ = hold;
   changed_.notify_all();
 }
 
 size_t HandlerWorker::Change(HandlerConfig config, uint64_t number) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::exchange(setup_, MakeSetup(std::move(config)))->stop.Stop();
   stats_ = HandlerStats();
   stats_.worker = number;
@@ -113,12 +122,12 @@ size_t HandlerWorker::Change(HandlerConfig config, uint64_t number) {
 }
 
 void HandlerWorker::AwaitOldRun() {
-  std::unique_lock lock(mutex_);
-  changed_.wait(lock, [this] { return running_ == nullptr || running_ == setup_; });
+  const MutexLock lock(mutex_);
+  while (running_ != nullptr && running_ != setup_) changed_.wait(mutex_);
 }
 
 void HandlerWorker::Stop() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   stopping_ = true;
   setup_->stop.Stop();
   changed_.notify_all();
@@ -129,7 +138,7 @@ void HandlerWorker::Join() {
 }
 
 StoredHandler HandlerWorker::Queue() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   StoredHandler stored{.config = config()};
   for (const HandlerJobRef& job : queue_.jobs()) {
     if (job->user_event) stored.events.push_back(job->user_event);
@@ -139,7 +148,7 @@ StoredHandler HandlerWorker::Queue() const {
 }
 
 HandlerStats HandlerWorker::Stats() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   HandlerStats out = stats_;
   out.on = config().on;
   out.program = config().run.front();
@@ -154,15 +163,15 @@ absl::Status HandlerWorker::EnsureThread() {
 
 void HandlerWorker::Run() {
   pthread_setname_np(pthread_self(), "sotto-handler");
-  std::unique_lock lock(mutex_);
+  const MutexLock lock(mutex_);
   for (TakeNext(); job_ != nullptr || !stopping_; TakeNext()) {
     if (job_ == nullptr) {
-      changed_.wait(lock);
+      changed_.wait(mutex_);
       continue;
     }
-    lock.unlock();
+    mutex_.unlock();
     if (!job_->is_stored() || Commit()) RunOne(*job_, *running_);
-    lock.lock();
+    mutex_.lock();
     job_ = nullptr;
     running_ = nullptr;
     changed_.notify_all();
@@ -184,7 +193,7 @@ bool HandlerWorker::Commit() {
   file_->Await(change_);
   size_t dropped = 0;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!stopping_ && !holds_user_events_ && running_ == setup_) return true;
     // A stop or a reload began during the write, and would terminate the run at once.
     if (Wants(job_->what)) {
@@ -227,7 +236,7 @@ void HandlerWorker::RunOne(const HandlerJob& job, const Setup& setup) {
 void HandlerWorker::Finish(const Setup& setup, const absl::Status& status,
                            const std::string& error_text) {
   // The counts belong to the current configuration, but an interrupted run is still logged.
-  if (const std::lock_guard lock(mutex_); !stopping_ && &setup == setup_.get()) {
+  if (const MutexLock lock(mutex_); !stopping_ && &setup == setup_.get()) {
     ++stats_.runs;
     stats_.failed += status.ok() ? 0 : 1;
     stats_.last_error = status.ok() ? "" : Describe(status);

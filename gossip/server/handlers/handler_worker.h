@@ -10,12 +10,12 @@
 #include <condition_variable>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <thread>
 
 #include "absl/status/status.h"
+#include "gossip/base/mutex.h"
 #include "gossip/server/config/handlers.h"
 #include "gossip/server/handlers/handled_events.h"
 #include "gossip/server/handlers/handled_events_file.h"
@@ -70,31 +70,30 @@ class HandlerWorker {
   };
 
   static std::shared_ptr<Setup> MakeSetup(HandlerConfig config);
-  absl::Status EnsureThread();
+  absl::Status EnsureThread() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Run();
-  // Needs the mutex. If the worker is idle, it moves the next job from the queue to job_.
-  void TakeNext();
+  // If the worker is idle, it moves the next job from the queue to job_.
+  void TakeNext() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Stores that the job has started. Returns false if it must wait after all.
   bool Commit();
-  // Unlocks `lock`.
-  void CountDrop(std::unique_lock<std::mutex>& lock, std::string_view reason);
+  void CountDrop(std::string_view reason);
   void RunOne(const HandlerJob& job, const Setup& setup);
   void Finish(const Setup& setup, const absl::Status& status, const std::string& error_text);
   void Warn(const std::string& code, const std::string& message, const std::string& error_text);
 
   HandledEventsFile* const file_;
   const LogSink log_;
-  mutable std::mutex mutex_;  // guards what follows
-  std::condition_variable changed_;
+  mutable Mutex mutex_;  // guards what follows, with the exceptions below
+  std::condition_variable_any changed_;
   std::shared_ptr<Setup> setup_;  // the owner may read it without the mutex
   // These three belong to the current run, during which the thread may read them without the mutex.
   std::shared_ptr<Setup> running_;
   HandlerJobRef job_;
   uint64_t change_ = 0;  // that took job_ from the stored queue
-  HandlerQueue queue_;
-  HandlerStats stats_;
-  bool holds_user_events_ = false;
-  bool stopping_ = false;
+  HandlerQueue queue_ ABSL_GUARDED_BY(mutex_);
+  HandlerStats stats_ ABSL_GUARDED_BY(mutex_);
+  bool holds_user_events_ ABSL_GUARDED_BY(mutex_) = false;
+  bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   std::thread thread_;
 };
 

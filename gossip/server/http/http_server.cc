@@ -18,7 +18,6 @@
 #include <boost/beast/http/string_body.hpp>
 #include <condition_variable>
 #include <list>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -30,6 +29,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/thread_name.h"
 #include "gossip/network/uninherited.h"
 #include "gossip/server/http/http_wire_internal.h"
@@ -69,23 +69,23 @@ class Loop final : public HttpLoop {
  public:
   explicit Loop(asio::io_context* io) : io_(io) {}
   void Close() {
-    std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     io_ = nullptr;
   }
   void Post(std::function<void()> run) override {
-    std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (io_ != nullptr) asio::post(*io_, std::move(run));
   }
   void PostAt(std::chrono::steady_clock::time_point time, std::function<void()> run) override {
-    std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (io_ == nullptr) return;
     const auto timer = std::make_shared<asio::steady_timer>(*io_, time);
     timer->async_wait([timer, run = std::move(run)](error_code) { run(); });
   }
 
  private:
-  std::mutex mutex_;
-  asio::io_context* io_;
+  Mutex mutex_;
+  asio::io_context* io_ ABSL_GUARDED_BY(mutex_);
 };
 
 class Session;
@@ -102,13 +102,13 @@ struct ListenerState {
 };
 
 struct Shared {
-  std::mutex mutex;
-  std::condition_variable idle;
-  size_t busy = 0;  // requests whose response is not sent yet
-  bool stopping = false;
+  Mutex mutex;
+  std::condition_variable_any idle;
+  size_t busy ABSL_GUARDED_BY(mutex) = 0;  // requests whose response is not sent yet
+  bool stopping ABSL_GUARDED_BY(mutex) = false;
 
-  // The mutex guards the list. Only the server's thread uses the entries.
-  std::list<ListenerState> listener_states;
+  // Only the server's thread uses the entries.
+  std::list<ListenerState> listener_states ABSL_GUARDED_BY(mutex);
   // Declared last, so it is destroyed first. Its handlers own sessions, which use the fields above.
   asio::io_context io{1};
 };
@@ -123,7 +123,7 @@ class Busy {
 
  private:
   void Count(int change) {
-    std::lock_guard lock(shared_->mutex);
+    const MutexLock lock(shared_->mutex);
     shared_->busy += static_cast<size_t>(change);
     shared_->idle.notify_all();
   }
@@ -419,7 +419,7 @@ void Session::Answer(const HttpResponse& reply) {
       listener_->sessions.size() > listener_->limits.connections_max / 2 + listener_->waits.size();
   bool keep_alive = keep_alive_ && !reply.close && !(reply.close_if_crowded && is_crowded);
   {
-    std::lock_guard lock(shared_->mutex);
+    const MutexLock lock(shared_->mutex);
     keep_alive = keep_alive && !shared_->stopping;
   }
   out_ = absl::StrCat(HeadOf(reply, keep_alive), is_head_ ? "" : reply.body);
@@ -764,9 +764,7 @@ class HttpServer::Impl {
   }
 
   void Listen(int listener, const HttpLimits& limits, HttpHandler* handler, TlsContextSource tls) {
-    std::unique_lock lock(shared_.mutex);
-    ListenerState& state = shared_.listener_states.emplace_back();
-    lock.unlock();
+    ListenerState& state = AddListenerState();
     state.limits = limits;
     state.handler = handler;
     state.tls = std::move(tls);
@@ -784,15 +782,7 @@ class HttpServer::Impl {
   }
 
   void Stop(std::chrono::milliseconds grace) {
-    std::unique_lock lock(shared_.mutex);
-    if (!shared_.stopping) {
-      shared_.stopping = true;
-      asio::post(shared_.io, [this] {
-        for (Listener& listener : listeners_) listener.Close();
-      });
-    }
-    shared_.idle.wait_for(lock, grace, [this] { return shared_.busy == 0; });
-    lock.unlock();
+    AwaitIdle(grace);
     shared_.io.stop();
     if (!thread_.joinable()) return;
     thread_.join();
@@ -802,8 +792,26 @@ class HttpServer::Impl {
   std::shared_ptr<HttpLoop> loop() const { return loop_; }
 
  private:
+  ListenerState& AddListenerState() {
+    const MutexLock lock(shared_.mutex);
+    return shared_.listener_states.emplace_back();
+  }
+
+  // Stops accepting connections, and waits for the responses that are due.
+  void AwaitIdle(std::chrono::milliseconds grace) {
+    const MutexLock lock(shared_.mutex);
+    if (!std::exchange(shared_.stopping, true)) {
+      asio::post(shared_.io, [this] {
+        for (Listener& listener : listeners_) listener.Close();
+      });
+    }
+    shared_.idle.wait_for(
+        shared_.mutex, grace,
+        [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(shared_.mutex) { return shared_.busy == 0; });
+  }
+
   std::vector<Session*> Streams() {
-    std::lock_guard lock(shared_.mutex);
+    const MutexLock lock(shared_.mutex);
     std::vector<Session*> out;
     for (const ListenerState& state : shared_.listener_states) {
       out.insert(out.end(), state.streams.begin(), state.streams.end());

@@ -208,7 +208,7 @@ StateEntries VipMonitor::OwnRecords() {
 
 // The caller must not wait for the node. After a failure, the next report or List retries.
 void VipMonitor::PublishIfChanged(const StateEntries& records) {
-  if (const std::lock_guard lock(mutex_); records == published_) return;
+  if (const MutexLock lock(mutex_); records == published_) return;
   if (is_publication_queued_.exchange(true)) return;
   const bool is_posted = publisher_.Post([this] {
     is_publication_queued_ = false;
@@ -218,14 +218,14 @@ void VipMonitor::PublishIfChanged(const StateEntries& records) {
       latest.clear();
       if (!NodeInternals(node_).SetVipCandidates(latest).ok()) return;
     }
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     published_ = std::move(latest);
   });
   if (!is_posted) is_publication_queued_ = false;
 }
 
 std::string VipMonitor::Shutdown() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return shutdown_;
 }
 
@@ -243,21 +243,23 @@ void VipMonitor::AwaitHandover(bool for_restart) {
   const Duration round_trip = FarthestOf(*node_.View(), leases_.health().list.Names());
   const std::chrono::nanoseconds shortest = std::min(
       ReplyWait(kShortestHandover, round_trip, kHandoverTrips), Duration(kHandoverTimeout));
-  std::unique_lock lock(mutex_);
-  shutdown_ = for_restart ? "restart" : "stop";
-  lock.unlock();
+  {
+    const MutexLock lock(mutex_);
+    shutdown_ = for_restart ? "restart" : "stop";
+  }
   PublishIfChanged(OwnRecords());
-  lock.lock();
-  reported_.wait_until(lock, start + shortest, [this] { return !TakesPartInHandover(); });
-  reported_.wait_until(lock, start + kHandoverTimeout, [this] {
-    return std::ranges::all_of(reports_.Vips(Clock::now()), [this](const auto& entry) {
-      return !entry.second.ttl_s || entry.second.prepared_for == shutdown_;
-    });
+  const MutexLock lock(mutex_);
+  reported_.wait_until(mutex_, start + shortest, [this] { return !TakesPartInHandover(); });
+  const auto is_prepared = [this](const auto& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return !entry.second.ttl_s || entry.second.prepared_for == shutdown_;
+  };
+  reported_.wait_until(mutex_, start + kHandoverTimeout, [&] {
+    return std::ranges::all_of(reports_.Vips(Clock::now()), is_prepared);
   });
 }
 
 void VipMonitor::CancelHandover() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   shutdown_.clear();
 }
 

@@ -11,11 +11,11 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
-#include <mutex>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/server/api/leases/messages.h"
 #include "gossip/server/services/process_reports.h"
@@ -64,10 +64,10 @@ class VipMonitor {
   const LeaseDriver& leases_;
   ProcessReports& reports_;
 
-  std::mutex mutex_;  // guards the next two
-  std::string shutdown_;
-  StateEntries published_;
-  std::condition_variable reported_;
+  Mutex mutex_;
+  std::string shutdown_ ABSL_GUARDED_BY(mutex_);
+  StateEntries published_ ABSL_GUARDED_BY(mutex_);
+  std::condition_variable_any reported_;
 
   std::atomic<bool> is_publication_queued_{false};
   WorkerPool publisher_{"sotto-vips", 1};

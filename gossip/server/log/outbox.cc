@@ -7,11 +7,11 @@
 #include <cerrno>
 #include <condition_variable>
 #include <deque>
-#include <mutex>
 #include <string_view>
 #include <thread>
 #include <utility>
 
+#include "gossip/base/mutex.h"
 #include "gossip/base/no_sigpipe.h"
 #include "gossip/base/start_thread.h"
 #include "gossip/base/thread_name.h"
@@ -24,7 +24,7 @@ constexpr std::chrono::seconds kIdleMax{10};
 
 }  // namespace
 
-struct Outbox::State {
+struct Outbox::State : std::enable_shared_from_this<State> {
   struct Item {
     std::string text;
     uint64_t stands_for = 1;  // texts that are lost if this one is
@@ -33,49 +33,56 @@ struct Outbox::State {
   State(Deliver deliver_with, Options with)
       : deliver(std::move(deliver_with)), options(std::move(with)) {}
 
-  // The text for what was lost; with the mutex held.
-  void TellLoss(uint64_t* lost) {
+  // The text for what was lost.
+  void TellLoss(uint64_t* lost) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
     if (*lost == 0 || !options.loss_text) return;
     Item item{options.loss_text(*lost), std::exchange(*lost, 0)};
     bytes += item.text.size();
     items.push_back(std::move(item));
   }
 
+  void BeginThread() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+    if (thread.joinable() || items.empty()) return;
+    // Without a thread, the text waits for the next one, or for Flush.
+    StartThread(&thread, [shared = shared_from_this()] { Run(shared); }).IgnoreError();
+  }
+
+  bool IsDone() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
+    return items.empty() && !handing_over;
+  }
+
   const Deliver deliver;
   const Options options;
 
-  mutable std::mutex mutex;  // guards what follows
-  std::condition_variable changed;
-  std::deque<Item> items;
-  size_t bytes = 0;
-  uint64_t dropped = 0;  // since the last item
-  uint64_t failed = 0;   // before the first item
-  bool handing_over = false;
-  std::thread thread;  // detaches itself when it has been idle
-  bool closed = false;
+  mutable Mutex mutex;
+  std::condition_variable_any changed;
+  std::deque<Item> items ABSL_GUARDED_BY(mutex);
+  size_t bytes ABSL_GUARDED_BY(mutex) = 0;
+  uint64_t dropped ABSL_GUARDED_BY(mutex) = 0;  // since the last item
+  uint64_t failed ABSL_GUARDED_BY(mutex) = 0;   // before the first item
+  bool handing_over ABSL_GUARDED_BY(mutex) = false;
+  std::thread thread ABSL_GUARDED_BY(mutex);  // detaches itself when it has been idle
+  bool closed ABSL_GUARDED_BY(mutex) = false;
 };
 
 Outbox::Outbox(Deliver deliver, Options options)
     : state_(std::make_shared<State>(std::move(deliver), std::move(options))) {}
 
 Outbox::~Outbox() {
-  std::unique_lock lock(state_->mutex);
-  state_->closed = true;
-  state_->changed.notify_all();
-  std::thread thread = std::move(state_->thread);
-  const bool may_block = !state_->items.empty() || state_->handing_over;
-  lock.unlock();
-  if (!thread.joinable()) return;
-  if (may_block) {
-    thread.detach();
-  } else {
-    thread.join();
+  std::thread thread;
+  {
+    const MutexLock lock(state_->mutex);
+    state_->closed = true;
+    state_->changed.notify_all();
+    thread = std::move(state_->thread);
+    if (thread.joinable() && !state_->IsDone()) thread.detach();  // it may block
   }
+  if (thread.joinable()) thread.join();
 }
 
 void Outbox::Put(std::string text) {
   State& state = *state_;
-  std::lock_guard lock(state.mutex);
+  const MutexLock lock(state.mutex);
   if (!state.items.empty() && state.bytes + text.size() > state.options.bytes_max) {
     ++state.dropped;
     return;
@@ -84,35 +91,32 @@ void Outbox::Put(std::string text) {
   state.bytes += text.size();
   state.items.push_back({std::move(text), 1});
   state.changed.notify_all();
-  BeginThread();
-}
-
-void Outbox::BeginThread() {
-  if (state_->thread.joinable() || state_->items.empty()) return;
-  // Without a thread, the text waits for the next one, or for Flush.
-  StartThread(&state_->thread, [shared = state_] { Run(shared); }).IgnoreError();
+  state.BeginThread();
 }
 
 bool Outbox::Flush(std::chrono::milliseconds limit) {
   State& state = *state_;
-  std::unique_lock lock(state.mutex);
-  BeginThread();
-  return state.changed.wait_for(lock, limit,
-                                [&state] { return state.items.empty() && !state.handing_over; });
+  const MutexLock lock(state.mutex);
+  state.BeginThread();
+  return state.changed.wait_for(
+      state.mutex, limit,
+      [&state]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(state.mutex) { return state.IsDone(); });
 }
 
 uint64_t Outbox::lost() const {
-  std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   return state_->dropped + state_->failed;
 }
 
 void Outbox::Run(const std::shared_ptr<State>& shared) {
   NameThread("sotto-writer");
   State& state = *shared;
-  std::unique_lock lock(state.mutex);
+  const MutexLock lock(state.mutex);
   while (true) {
-    state.changed.wait_for(lock, kIdleMax,
-                           [&state] { return !state.items.empty() || state.closed; });
+    state.changed.wait_for(state.mutex, kIdleMax,
+                           [&state]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(state.mutex) {
+                             return !state.items.empty() || state.closed;
+                           });
     if (state.items.empty()) {
       if (state.thread.joinable()) state.thread.detach();
       return;
@@ -123,11 +127,11 @@ void Outbox::Run(const std::shared_ptr<State>& shared) {
     const uint64_t failed = state.options.loss_text ? state.failed : 0;
     const std::string before = failed > 0 ? state.options.loss_text(failed) : "";
     state.handing_over = true;
-    lock.unlock();
+    state.mutex.unlock();
     const bool told = failed > 0 && state.deliver(before);
     // Where the count does not get through, the text would not either.
     const bool delivered = (failed == 0 || told) && state.deliver(item.text);
-    lock.lock();
+    state.mutex.lock();
     state.handing_over = false;
     if (told) state.failed -= failed;
     if (!delivered) state.failed += item.stands_for;

@@ -42,7 +42,6 @@ class Outbox {
 
  private:
   struct State;
-  void BeginThread();  // with the mutex held
   static void Run(const std::shared_ptr<State>& state);
 
   const std::shared_ptr<State> state_;

@@ -7,7 +7,6 @@
 #include <poll.h>
 
 #include <map>
-#include <mutex>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -15,6 +14,7 @@
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/tls_handshake_internal.h"
 #include "crypto/tls_library_internal.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/no_sigpipe.h"
 #include "sotto/endpoint_text.h"
 #include "store/files/file_rules.h"
@@ -78,10 +78,10 @@ CheckContext ContextTrusting(const std::string& path) {
     std::string pem;
     CheckContext context;
   };
-  static std::mutex mutex;
+  static Mutex mutex;
   static auto* const files = new std::map<std::string, Loaded>();
   const std::string pem = ReadPlainFile(path).value_or("");
-  const std::lock_guard lock(mutex);
+  const MutexLock lock(mutex);
   const auto last = files->find(path);
   if (last != files->end() && last->second.pem == pem) return last->second.context;
   CheckContext context = NewCheckContext();

@@ -38,12 +38,12 @@ std::string ProcessReports::Report::OverdueCause() const {
 
 absl::Status ProcessReports::Set(const api::RenderReport& report, Clock::time_point now,
                                  AppUser user) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return Replace({false, report.file, user}, {.problem = report.problem}, report.ttl_s, now);
 }
 
 absl::Status ProcessReports::SetVip(const api::VipReport& report, Clock::time_point now) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const Key key{true, report.lock, AppUser()};
   // Two processes for one lock must not overwrite each other in turn.
   if (const auto old = reports_.find(key); old != reports_.end() && report.state != "holder") {
@@ -72,7 +72,7 @@ absl::Status ProcessReports::Replace(const Key& key, Report report, std::optiona
 }
 
 std::map<std::string, api::VipReport> ProcessReports::Vips(Clock::time_point now) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::map<std::string, api::VipReport> vips;
   for (const auto& [key, report] : reports_) {
     if (!key.is_vip) continue;
@@ -87,7 +87,7 @@ std::map<std::string, api::VipReport> ProcessReports::Vips(Clock::time_point now
 }
 
 void ProcessReports::NoteStandby(const std::string& lock, Clock::time_point now) {
-  const std::lock_guard guard(mutex_);
+  const MutexLock guard(mutex_);
   if (std::ranges::count(vips_with_standby_, lock) > 0) return;
   if (vips_with_standby_.size() >= kFilesMax) vips_with_standby_.erase(vips_with_standby_.begin());
   vips_with_standby_.push_back(lock);
@@ -95,12 +95,12 @@ void ProcessReports::NoteStandby(const std::string& lock, Clock::time_point now)
 }
 
 bool ProcessReports::HasHadStandby(const std::string& lock) {
-  const std::lock_guard guard(mutex_);
+  const MutexLock guard(mutex_);
   return std::ranges::count(vips_with_standby_, lock) > 0;
 }
 
 void ProcessReports::AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& [key, report] : reports_) {
     const bool is_overdue = report.expiry <= now;
     if (key.is_vip || (!is_overdue && report.problem.empty())) continue;
@@ -146,7 +146,7 @@ void ProcessReports::Save(Clock::time_point now) {
 absl::Status ProcessReports::WriteFile() {
   std::string body;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     body = absl::Base64Escape(saved_) + "\n";
   }
   return directory_.Write(StateFile::kRenders, body);

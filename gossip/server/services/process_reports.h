@@ -11,13 +11,13 @@
 #include <compare>
 #include <cstddef>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "gossip/agent/background_file.h"
+#include "gossip/base/mutex.h"
 #include "gossip/server/api/leases/messages.h"
 #include "gossip/server/api/services/messages.h"
 #include "gossip/server/services/local_service.h"
@@ -65,19 +65,17 @@ class ProcessReports {
     std::string OverdueCause() const;
   };
 
-  // These require the mutex.
   absl::Status Replace(const Key& key, Report report, std::optional<double> ttl_s,
-                       Clock::time_point now);
-  absl::Status CheckRoom(AppUser user) const;
-  void Save(Clock::time_point now);
-
+                       Clock::time_point now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status CheckRoom(AppUser user) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Save(Clock::time_point now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status WriteFile();
 
   const StateDirectory directory_;
-  std::mutex mutex_;
-  std::map<Key, Report> reports_;
-  std::vector<std::string> vips_with_standby_;  // the oldest first
-  std::string saved_;                           // the message in the state file
+  Mutex mutex_;
+  std::map<Key, Report> reports_ ABSL_GUARDED_BY(mutex_);
+  std::vector<std::string> vips_with_standby_ ABSL_GUARDED_BY(mutex_);  // the oldest first
+  std::string saved_ ABSL_GUARDED_BY(mutex_);  // the message in the state file
   BackgroundFile file_{[this] { return WriteFile(); }};
 };
 

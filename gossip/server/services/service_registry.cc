@@ -66,6 +66,15 @@ absl::Status CheckInstanceOwner(const LocalService& service, AppUser user) {
                    "another id"));
 }
 
+absl::Status UnknownInstance(const std::string& id, const LocalServices& services) {
+  std::vector<std::string> ids;
+  for (const auto& entry : services) ids.push_back(entry.first);
+  return CodedError(
+      absl::StatusCode::kNotFound, codes::kServiceUnknown,
+      absl::StrCat("this node has no instance with the id \"", Escape(id.substr(0, 64)),
+                   "\"; it has ", ids.empty() ? "none" : absl::StrJoin(ids, ", ")));
+}
+
 absl::Status ExplainUnsavedDrain(const std::string& subject, const absl::Status& saved) {
   if (saved.ok()) return saved;
   // UNAVAILABLE, because the request was not refused and a repetition can complete it.
@@ -145,8 +154,8 @@ ServiceRegistry::ServiceRegistry(const std::string& state_dir,
 }
 
 std::vector<Service> ServiceRegistry::FirstOffers(const StateEntries& keys) {
-  const std::lock_guard change(change_mutex_);
-  const std::lock_guard lock(mutex_);
+  const MutexLock change(change_mutex_);
+  const MutexLock lock(mutex_);
   std::vector<Service> offers;
   StateEntries document = keys;
   for (const bool is_stored : {true, false}) {
@@ -167,7 +176,7 @@ std::vector<Service> ServiceRegistry::FirstOffers(const StateEntries& keys) {
 
 void ServiceRegistry::Begin(Publish publish, const Endpoint& own_address,
                             std::vector<std::string> allowed_networks) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   publish_ = std::move(publish);
   own_address_ = own_address;
   allowed_networks_ = std::move(allowed_networks);
@@ -177,30 +186,32 @@ void ServiceRegistry::Begin(Publish publish, const Endpoint& own_address,
 
 // The caller's thread must not wait for the node or the disk, so the worker does the retries.
 void ServiceRegistry::Tick() {
-  const std::unique_lock lock(mutex_, std::try_to_lock);
-  if (!lock.owns_lock()) return;
+  if (!mutex_.try_lock()) return;
   std::erase_if(stopped_checks_, [](const auto& thread) { return thread->has_ended(); });
   SyncChecks();
   if (!save_status_.ok() && !is_stopped_) {
     writer_.MarkChanged();
     writer_.FlushSoon();
   }
-  if (unpublished_.empty() || is_retry_queued_.exchange(true)) return;
-  const bool is_posted = worker_.Post([this] {
-    is_retry_queued_ = false;
-    const std::lock_guard retry_lock(mutex_);
-    for (const auto& [id, service] : services_) {
-      if (unpublished_.contains(id)) Offer(service);
-    }
-    UpdateSummary();
-  });
-  if (!is_posted) is_retry_queued_ = false;
+  if (!unpublished_.empty() && !is_retry_queued_) {
+    is_retry_queued_ = worker_.Post([this] { RetryOffers(); });
+  }
+  mutex_.unlock();
+}
+
+void ServiceRegistry::RetryOffers() {
+  const MutexLock lock(mutex_);
+  is_retry_queued_ = false;
+  for (const auto& [id, service] : services_) {
+    if (unpublished_.contains(id)) Offer(service);
+  }
+  UpdateSummary();
 }
 
 void ServiceRegistry::Stop(bool for_restart) {
   std::vector<std::unique_ptr<CheckThread>> threads;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (std::exchange(is_stopped_, true)) return;
     for (const auto& [id, check] : checks_) {
       const std::chrono::nanoseconds left = check.expiry - Clock::now();
@@ -211,14 +222,14 @@ void ServiceRegistry::Stop(bool for_restart) {
   }
   worker_.Join();
   writer_.Await(writer_.last_change());  // a later retry would erase the stored health
-  const std::lock_guard change(change_mutex_);
+  const MutexLock change(change_mutex_);
   SaveNow(/*with_health=*/for_restart).IgnoreError();  // logged
 }
 
 absl::Status ServiceRegistry::Configure(const std::vector<ServiceConfig>& configured) {
-  const std::lock_guard change(change_mutex_);
+  const MutexLock change(change_mutex_);
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (const ServiceConfig& service : configured) {
       const auto old = services_.find(service.id);
       if (old != services_.end() && old->second.program_record) return OwnedByProgram(service.id);
@@ -238,7 +249,7 @@ absl::Status ServiceRegistry::UpdateFromProgram(StateUpdate update, const Publis
     ids.insert(record.id);
     removed.erase(record.id);
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const std::string& id : ids) SOTTO_RETURN_IF_ERROR(CheckProgramMayChange(services_, id));
   LocalServices edited = Edited(services_, [&](LocalServices& next) {
     for (const std::string& id : removed) next.erase(id);
@@ -257,7 +268,7 @@ absl::StatusOr<LocalService> ServiceRegistry::Add(const ServiceConfig& service, 
   if (const std::optional<Endpoint> ip = ConfiguredCheckAddress(service)) {
     SOTTO_RETURN_IF_ERROR(CheckApiMayProbe(*ip, allowed_networks_));
   }
-  const std::lock_guard change(change_mutex_);
+  const MutexLock change(change_mutex_);
   AppUser owner = user;
   if (const auto old = Find(service.id); old.ok()) {
     SOTTO_RETURN_IF_ERROR(CheckNotConfigured(*old));
@@ -274,7 +285,7 @@ absl::StatusOr<LocalService> ServiceRegistry::Add(const ServiceConfig& service, 
     next[service.id].Define(service);
     next[service.id].owner = owner;
   }));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto added = services_.find(service.id);
   if (added == services_.end() || added->second.program_record) return OwnedByProgram(service.id);
   const auto error = unpublished_.find(service.id);
@@ -283,15 +294,13 @@ absl::StatusOr<LocalService> ServiceRegistry::Add(const ServiceConfig& service, 
 }
 
 absl::StatusOr<LocalService> ServiceRegistry::Remove(const std::string& id, AppUser user) {
-  const std::lock_guard change(change_mutex_);
+  const MutexLock change(change_mutex_);
   SOTTO_ASSIGN_OR_RETURN(LocalService old, Find(id));
   SOTTO_RETURN_IF_ERROR(CheckNotConfigured(old));
   SOTTO_RETURN_IF_ERROR(CheckInstanceOwner(old, user));
   SOTTO_RETURN_IF_ERROR(StoreAndCommit([&id](LocalServices& next) { next.erase(id); }));
-  if (std::unique_lock lock(mutex_); !user && std::erase(operator_drains_, id) > 0) {
-    lock.unlock();
-    SaveNow().IgnoreError();  // it becomes a finding, and Tick retries
-  }
+  if (const MutexLock lock(mutex_); user || std::erase(operator_drains_, id) == 0) return old;
+  SaveNow().IgnoreError();  // it becomes a finding, and Tick retries
   return old;
 }
 
@@ -300,12 +309,12 @@ absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id,
   SOTTO_ASSIGN_OR_RETURN(const LocalService service, Find(id));
   SOTTO_RETURN_IF_ERROR(CheckInstanceOwner(service, user));
   if (draining) return Drain(id, user);
-  if (const std::lock_guard lock(mutex_); user && is_host_drained_) {
+  if (const MutexLock lock(mutex_); user && is_host_drained_) {
     return AdvisedError(
         absl::StatusCode::kFailedPrecondition, codes::kServiceDraining,
         "this host is drained until an operator runs `sotto services undrain --all`");
   }
-  if (const std::lock_guard lock(mutex_); user && IsDrainedByOperator(id)) {
+  if (const MutexLock lock(mutex_); user && IsDrainedByOperator(id)) {
     return AdvisedError(
         absl::StatusCode::kFailedPrecondition, codes::kServiceDraining,
         absl::StrCat(id, " is drained until an operator runs `sotto services undrain ", id, "`"));
@@ -315,7 +324,7 @@ absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id,
 
 absl::Status ServiceRegistry::DrainHost() {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     SOTTO_RETURN_IF_ERROR(Commit([](LocalServices& next) {
       for (auto& [id, service] : next) {
         service.draining = true;
@@ -332,22 +341,23 @@ absl::Status ServiceRegistry::UndrainHost() {
   const auto undrain = [](LocalServices& next) {
     for (auto& [id, service] : next) service.EndDrain();
   };
-  std::unique_lock lock(mutex_);
-  const uint64_t drains_before = drains_;
-  lock.unlock();
-  const std::lock_guard change(change_mutex_);
-  lock.lock();
-  const StoredServices undrained{Edited(ServicesToStore().instances, undrain), false};
-  lock.unlock();
-  const absl::Status saved = file_.Save(undrained);
-  if (!saved.ok()) return WithContext(saved, "the services were not changed");
-  lock.lock();
-  absl::Status committed = drains_ == drains_before ? Commit(undrain) : DrainedAgain("an instance");
-  if (committed.ok()) {
-    is_host_drained_ = false;
-    operator_drains_.clear();
+  uint64_t drains_before = 0;
+  {
+    const MutexLock lock(mutex_);
+    drains_before = drains_;
   }
-  lock.unlock();
+  const MutexLock change(change_mutex_);
+  const absl::Status saved = file_.Save({EditedToStore(undrain).instances, false});
+  if (!saved.ok()) return WithContext(saved, "the services were not changed");
+  absl::Status committed;
+  {
+    const MutexLock lock(mutex_);
+    committed = drains_ == drains_before ? Commit(undrain) : DrainedAgain("an instance");
+    if (committed.ok()) {
+      is_host_drained_ = false;
+      operator_drains_.clear();
+    }
+  }
   SaveNow().IgnoreError();  // takes a refused change back
   return committed;
 }
@@ -355,7 +365,7 @@ absl::Status ServiceRegistry::UndrainHost() {
 // The operator needs to drain a host whose disk has failed, so a drain is published first.
 absl::StatusOr<LocalService> ServiceRegistry::Drain(const std::string& id, AppUser user) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     SOTTO_RETURN_IF_ERROR(Commit([&id, user](LocalServices& next) {
       const auto found = next.find(id);
       if (found == next.end() || !found->second.Admits(user)) return;
@@ -373,7 +383,7 @@ absl::StatusOr<LocalService> ServiceRegistry::Drain(const std::string& id, AppUs
 // `service` is the instance as it was when the request arrived.
 absl::StatusOr<LocalService> ServiceRegistry::Undrain(const LocalService& service) {
   const std::string& id = service.config.id;
-  const std::lock_guard change(change_mutex_);
+  const MutexLock change(change_mutex_);
   SOTTO_RETURN_IF_ERROR(StoreAndCommit([&](LocalServices& next) {
     const auto found = next.find(id);
     if (found == next.end() || found->second.drains != service.drains ||
@@ -389,14 +399,12 @@ absl::StatusOr<LocalService> ServiceRegistry::Undrain(const LocalService& servic
 
 absl::StatusOr<LocalService> ServiceRegistry::Report(const std::string& id, bool passing,
                                                      AppUser user) {
-  std::unique_lock lock(mutex_);
-  if (const auto found = services_.find(id); found != services_.end()) {
-    SOTTO_RETURN_IF_ERROR(CheckInstanceOwner(found->second, user));
-  }
+  const MutexLock lock(mutex_);
+  const auto found = services_.find(id);
+  if (found == services_.end()) return UnknownInstance(id, services_);
+  SOTTO_RETURN_IF_ERROR(CheckInstanceOwner(found->second, user));
   const auto check = checks_.find(id);
   if (check == checks_.end() || check->second.config.KindOfCheck() != CheckKind::kTtl) {
-    lock.unlock();
-    SOTTO_RETURN_IF_ERROR(Find(id).status());
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kServiceNoTtl,
                       "the instance " + id + " has no TTL check");
   }
@@ -409,7 +417,7 @@ absl::StatusOr<LocalService> ServiceRegistry::Report(const std::string& id, bool
 }
 
 LocalServices ServiceRegistry::List() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   LocalServices list = services_;
   for (const auto& [id, error] : unpublished_) {
     list[id].detail = absl::StrCat("not published: ", error.message());
@@ -418,9 +426,11 @@ LocalServices ServiceRegistry::List() const {
 }
 
 ServiceSummary ServiceRegistry::Summary() const {
-  std::unique_lock lock(summary_mutex_);
-  ServiceSummary summary = summary_;
-  lock.unlock();
+  ServiceSummary summary;
+  {
+    const MutexLock lock(summary_mutex_);
+    summary = summary_;
+  }
   file_.AddNotes(&summary.notes);
   return summary;
 }
@@ -434,26 +444,26 @@ void ServiceRegistry::RecheckLoss() {
   if (!is_posted) is_loss_check_queued_ = false;
 }
 
+StoredServices ServiceRegistry::EditedToStore(const Edit& edit) const {
+  const MutexLock lock(mutex_);
+  return {Edited(ServicesToStore().instances, edit), is_host_drained_, operator_drains_};
+}
+
 absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
-  std::unique_lock lock(mutex_);
-  const StoredServices next{Edited(ServicesToStore().instances, edit), is_host_drained_,
-                            operator_drains_};
-  lock.unlock();
-  const absl::Status saved = file_.Save(next);
+  const absl::Status saved = file_.Save(EditedToStore(edit));
   if (!saved.ok()) return WithContext(saved, "the service was not changed");
-  lock.lock();
-  absl::Status committed = Commit(edit);
-  lock.unlock();
+  absl::Status committed;
+  {
+    const MutexLock lock(mutex_);
+    committed = Commit(edit);
+  }
   SaveNow().IgnoreError();  // takes a refused change back; otherwise it usually writes nothing
   return committed;
 }
 
 absl::Status ServiceRegistry::SaveNow(bool with_health) {
-  std::unique_lock lock(mutex_);
-  const StoredServices services = ServicesToStore();
-  lock.unlock();
-  absl::Status saved = file_.Save(services, with_health);
-  lock.lock();
+  absl::Status saved = file_.Save(EditedToStore([](LocalServices&) {}), with_health);
+  const MutexLock lock(mutex_);
   if (!saved.ok() && save_status_.ok()) {
     log_(StatusRecord(LogLevel::kWarn, "services_not_stored", saved));
   }
@@ -463,7 +473,7 @@ absl::Status ServiceRegistry::SaveNow(bool with_health) {
 }
 
 absl::Status ServiceRegistry::LockAndSave() {
-  const std::lock_guard change(change_mutex_);
+  const MutexLock change(change_mutex_);
   return SaveNow();
 }
 
@@ -474,7 +484,7 @@ absl::Status ServiceRegistry::SaveWithTimeout() {
   if (is_posted) {
     if (const auto saved = writer_.ResultOf(change, kDrainSaveTimeout)) return *saved;
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   save_status_ = CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
                             is_posted ? "the disk did not complete the write in time"
                                       : "the node cannot start a thread for the write");
@@ -485,12 +495,7 @@ absl::Status ServiceRegistry::SaveWithTimeout() {
 absl::StatusOr<LocalService> ServiceRegistry::Find(const std::string& id) const {
   const LocalServices services = List();
   if (const auto found = services.find(id); found != services.end()) return found->second;
-  std::vector<std::string> ids;
-  for (const auto& entry : services) ids.push_back(entry.first);
-  return CodedError(
-      absl::StatusCode::kNotFound, codes::kServiceUnknown,
-      absl::StrCat("this node has no instance with the id \"", Escape(id.substr(0, 64)),
-                   "\"; it has ", ids.empty() ? "none" : absl::StrJoin(ids, ", ")));
+  return UnknownInstance(id, services);
 }
 
 ServiceRegistry::Clock::time_point ServiceRegistry::Probe(const ServiceConfig& service,
@@ -498,7 +503,7 @@ ServiceRegistry::Clock::time_point ServiceRegistry::Probe(const ServiceConfig& s
   const Clock::time_point start = Clock::now();
   const CheckResult result =
       RunProbe(service, own_address_, thread.stop_signal(), allowed_networks_);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (thread.is_stopped()) return start;
   LocalService& local = services_[service.id];
   CountResult(local, result);
@@ -512,7 +517,7 @@ ServiceRegistry::Clock::time_point ServiceRegistry::Probe(const ServiceConfig& s
 
 ServiceRegistry::Clock::time_point ServiceRegistry::Expire(const std::string& id, Duration ttl,
                                                            const CheckThread& thread) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const Clock::time_point now = Clock::now();
   if (thread.is_stopped()) return now;
   if (const Clock::time_point expiry = checks_[id].expiry; now < expiry) return expiry;
@@ -533,18 +538,19 @@ ServiceRegistry::Clock::time_point ServiceRegistry::RunningCheck::Removal() cons
 }
 
 void ServiceRegistry::RemoveExpired() {
-  const std::lock_guard change(change_mutex_);
-  std::unique_lock lock(mutex_);
-  std::vector<std::string> ids;
-  for (const auto& [id, check] : checks_) {
-    if (check.Removal() <= Clock::now()) ids.push_back(id);
+  const MutexLock change(change_mutex_);
+  {
+    const MutexLock lock(mutex_);
+    std::vector<std::string> ids;
+    for (const auto& [id, check] : checks_) {
+      if (check.Removal() <= Clock::now()) ids.push_back(id);
+    }
+    for (const std::string& id : ids) {
+      // After an error, the check's thread asks again.
+      if (!Commit([&id](LocalServices& next) { next.erase(id); }).ok()) continue;
+      log_({LogLevel::kInfo, "service_removed", {{"id", id}, {"message", "its TTL has expired"}}});
+    }
   }
-  for (const std::string& id : ids) {
-    // After an error, the check's thread asks again.
-    if (!Commit([&id](LocalServices& next) { next.erase(id); }).ok()) continue;
-    log_({LogLevel::kInfo, "service_removed", {{"id", id}, {"message", "its TTL has expired"}}});
-  }
-  lock.unlock();
   SaveNow().IgnoreError();  // it becomes a finding, and Tick retries
 }
 
@@ -563,14 +569,17 @@ bool ServiceRegistry::IsDrainedByOperator(const std::string& id) const {
 }
 
 void ServiceRegistry::PruneOperatorDrains() {
-  std::erase_if(operator_drains_, [this](const std::string& id) {
-    const auto found = services_.find(id);
-    return found != services_.end() &&
-           !(found->second.IsFromApplication() && found->second.draining);
-  });
+  std::erase_if(operator_drains_,
+                [this](const std::string& id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+                  const auto found = services_.find(id);
+                  return found != services_.end() &&
+                         !(found->second.IsFromApplication() && found->second.draining);
+                });
   if (operator_drains_.size() <= kOperatorDrainsMax) return;
   const auto oldest_removed = std::ranges::find_if(
-      operator_drains_, [this](const std::string& id) { return !services_.contains(id); });
+      operator_drains_, [this](const std::string& id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+        return !services_.contains(id);
+      });
   if (oldest_removed != operator_drains_.end()) operator_drains_.erase(oldest_removed);
 }
 
@@ -606,7 +615,7 @@ absl::Status ServiceRegistry::Commit(const Edit& edit) {
 // A configured instance that did not fit is left out, so that it has no priority at the next start.
 StoredServices ServiceRegistry::ServicesToStore() const {
   LocalServices services = services_;
-  std::erase_if(services, [this](const auto& entry) {
+  std::erase_if(services, [this](const auto& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     const auto& [id, service] = entry;
     if (service.program_record) return true;
     return service.IsFromConfig() && !service.draining && unpublished_.contains(id) &&
@@ -684,7 +693,7 @@ void ServiceRegistry::UpdateSummary() {
   if (!save_status_.ok()) {
     summary.notes.push_back(findings::kServicesNotStored.Note(save_status_.message()));
   }
-  const std::lock_guard lock(summary_mutex_);
+  const MutexLock lock(summary_mutex_);
   summary_ = std::move(summary);
 }
 

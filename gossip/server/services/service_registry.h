@@ -15,7 +15,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <string>
 #include <vector>
@@ -23,6 +22,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "gossip/agent/background_file.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/server/services/check_thread.h"
 #include "gossip/server/services/local_service.h"
@@ -97,9 +97,10 @@ class ServiceRegistry {
     Clock::time_point Removal() const;
   };
 
-  // These two need change_mutex_.
-  absl::Status StoreAndCommit(const Edit& edit);
-  absl::Status SaveNow(bool with_health = false);
+  absl::Status StoreAndCommit(const Edit& edit) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  absl::Status SaveNow(bool with_health = false) ABSL_EXCLUSIVE_LOCKS_REQUIRED(change_mutex_);
+  // What the file would hold after the edit.
+  StoredServices EditedToStore(const Edit& edit) const;
   absl::Status LockAndSave();
   absl::Status SaveWithTimeout();
   absl::StatusOr<LocalService> Drain(const std::string& id, AppUser user);
@@ -107,46 +108,51 @@ class ServiceRegistry {
   absl::StatusOr<LocalService> Find(const std::string& id) const;
   // Removes the instances whose TTL expired at least `remove_after` ago.
   void RemoveExpired();
+  void RetryOffers();
   // The steps of the check threads.
   Clock::time_point Probe(const ServiceConfig& service, const CheckThread& thread);
   Clock::time_point Expire(const std::string& id, Duration ttl, const CheckThread& thread);
 
-  // These need mutex_.
-  absl::Status Commit(const Edit& edit);
-  LocalServices Edited(LocalServices services, const Edit& edit) const;
-  StoredServices ServicesToStore() const;
-  void CountResult(LocalService& service, const CheckResult& result);
-  void Offer(const LocalService& service);
-  bool IsDrainedByOperator(const std::string& id) const;
-  void PruneOperatorDrains();
-  void SyncChecks();
-  void UpdateSummary();
+  absl::Status Commit(const Edit& edit) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  LocalServices Edited(LocalServices services, const Edit& edit) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  StoredServices ServicesToStore() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void CountResult(LocalService& service, const CheckResult& result)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Offer(const LocalService& service) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsDrainedByOperator(const std::string& id) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void PruneOperatorDrains() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void SyncChecks() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void UpdateSummary() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const LogSink log_;
   Publish publish_;
   Endpoint own_address_;
   std::vector<std::string> allowed_networks_;
 
-  std::mutex change_mutex_;  // one change of definitions or flags at a time; guards file_
+  Mutex change_mutex_;  // one change of definitions or flags at a time; held during file_.Save
   ServiceFile file_;
 
-  mutable std::mutex mutex_;  // taken after change_mutex_; guards what follows
-  LocalServices services_;
-  std::set<std::string> stored_ids_;                 // in the file at the start
-  std::map<std::string, absl::Status> unpublished_;  // by id, with the reason
-  std::map<std::string, RunningCheck> checks_;
-  std::vector<std::unique_ptr<CheckThread>> stopped_checks_;  // until their threads end
-  absl::Status save_status_;
-  uint64_t checks_passed_ = 0, checks_failed_ = 0;
-  bool is_host_drained_ = false;
-  std::vector<std::string> operator_drains_;  // as in StoredServices
-  uint64_t drains_ = 0;  // counts all drain requests, so that UndrainHost can notice a later one
-  bool is_stopped_ = false;
+  mutable Mutex mutex_;  // taken after change_mutex_
+  LocalServices services_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> stored_ids_ ABSL_GUARDED_BY(mutex_);  // in the file at the start
+  std::map<std::string, absl::Status> unpublished_ ABSL_GUARDED_BY(mutex_);  // the reasons, by id
+  std::map<std::string, RunningCheck> checks_ ABSL_GUARDED_BY(mutex_);
+  // They stay until their threads end.
+  std::vector<std::unique_ptr<CheckThread>> stopped_checks_ ABSL_GUARDED_BY(mutex_);
+  absl::Status save_status_ ABSL_GUARDED_BY(mutex_);
+  uint64_t checks_passed_ ABSL_GUARDED_BY(mutex_) = 0;
+  uint64_t checks_failed_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool is_host_drained_ ABSL_GUARDED_BY(mutex_) = false;
+  std::vector<std::string> operator_drains_ ABSL_GUARDED_BY(mutex_);  // as in StoredServices
+  // Counts all drain requests, so that UndrainHost can notice a later one.
+  uint64_t drains_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool is_retry_queued_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_stopped_ ABSL_GUARDED_BY(mutex_) = false;
 
-  mutable std::mutex summary_mutex_;  // taken last
-  ServiceSummary summary_;
+  mutable Mutex summary_mutex_;  // taken last
+  ServiceSummary summary_ ABSL_GUARDED_BY(summary_mutex_);
 
-  std::atomic<bool> is_retry_queued_{false};
   std::atomic<bool> is_loss_check_queued_{false};
   WorkerPool worker_{"sotto-services", 1};
   BackgroundFile writer_{[this] { return LockAndSave(); }};  // outlasts Stop(), as a drain can

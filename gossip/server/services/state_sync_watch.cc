@@ -15,7 +15,7 @@ constexpr std::chrono::seconds kSyncFailureExpiry{60};
 
 void StateSyncWatch::OnSync(const SyncReport& report, Clock::time_point now) {
   if (report.reason != SyncReason::kState) return;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (report.has_succeeded) {
     failures_.reset();
     return;
@@ -25,7 +25,7 @@ void StateSyncWatch::OnSync(const SyncReport& report, Clock::time_point now) {
 }
 
 void StateSyncWatch::AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!failures_ || now - failures_->last > kSyncFailureExpiry) return;
   const auto span = std::chrono::floor<std::chrono::seconds>(failures_->last - failures_->first);
   if (span < kSyncFailureSpan) return;

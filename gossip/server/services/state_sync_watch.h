@@ -6,11 +6,11 @@
 #define SOTTO_GOSSIP_SERVER_SERVICES_STATE_SYNC_WATCH_H_
 
 #include <chrono>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "gossip/base/mutex.h"
 #include "gossip/node/node_internals.h"
 #include "sotto/health_note.h"
 
@@ -31,8 +31,8 @@ class StateSyncWatch {
     std::string peer, error;  // of the last one
   };
 
-  mutable std::mutex mutex_;
-  std::optional<Failures> failures_;
+  mutable Mutex mutex_;
+  std::optional<Failures> failures_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -48,7 +48,7 @@ bool HasClientGone(HttpCall& call) {
 }
 
 void TopicRoutes::RefusePublishers() {
-  const std::lock_guard lock(publish_mutex_);
+  const MutexLock lock(publish_mutex_);
   is_refusing_ = true;
 }
 
@@ -78,14 +78,14 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
   ClientTopics& topics = ClientTopicsOf(*state.node);
   const api::BatchMessages& messages = publication->messages;
   HttpCall& call = *publication->call;
-  std::unique_lock lock(publish_mutex_);
-  // An empty batch publishes nothing, but cancels the promise of Topics::Finish().
-  if (is_refusing_) topics.PublishBatch(publication->topic, {}).IgnoreError();
-  const absl::StatusOr<size_t> count =
-      is_refusing_ ? CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
-                                "the node is stopping")
-                   : PublishMessages(topics, publication->topic, messages);
-  lock.unlock();
+  const auto count = [&]() -> absl::StatusOr<size_t> {
+    const MutexLock lock(publish_mutex_);
+    if (!is_refusing_) return PublishMessages(topics, publication->topic, messages);
+    // An empty batch publishes nothing, but cancels the promise of Topics::Finish().
+    topics.PublishBatch(publication->topic, {}).IgnoreError();
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
+                      "the node is stopping");
+  }();
   if (count.ok()) {
     const api::Published published{*count, topics.Subscribers(publication->topic).size()};
     return call.Answer({.body = Respond(api::kPostTopic, {state.self, UnixMillis()}, published),

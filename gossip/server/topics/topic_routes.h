@@ -10,10 +10,10 @@
 #include <cstddef>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 
+#include "gossip/base/mutex.h"
 #include "gossip/server/admin/admin_routes.h"
 #include "gossip/server/api/topics/frames.h"
 #include "gossip/server/http/http_server.h"
@@ -52,8 +52,8 @@ class TopicRoutes {
   bool HasRoomToWait(const Publication& publication) const;
 
   const std::shared_ptr<HttpLoop> loop_;
-  std::mutex publish_mutex_;  // guards is_refusing_, and is held during a publish
-  bool is_refusing_ = false;
+  Mutex publish_mutex_;  // held during a publish
+  bool is_refusing_ ABSL_GUARDED_BY(publish_mutex_) = false;
   std::list<std::shared_ptr<Publication>> waiting_;
   const std::shared_ptr<SubscriberPool> subscribers_;
 };
