@@ -60,7 +60,7 @@ std::map<std::string, HealthNote> FindFailingSpellings(const ClusterState& state
 std::shared_ptr<const std::vector<HealthNote>> FailingServices::NotesFor(
     const ClusterStateRef& state) {
   if (!state->ready()) return std::make_shared<const std::vector<HealthNote>>();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const ClusterStateRef before = std::exchange(seen_, state);
   if (notes_ != nullptr && before->services_revision() == state->services_revision()) return notes_;
   const std::set<std::string> changed = ClusterStateInternals::ChangedServices(*before, *state);

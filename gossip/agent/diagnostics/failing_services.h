@@ -7,10 +7,10 @@
 
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
+#include "gossip/base/mutex.h"
 #include "sotto/cluster_state.h"
 #include "sotto/health_note.h"
 
@@ -22,10 +22,10 @@ class FailingServices {
   std::shared_ptr<const std::vector<HealthNote>> NotesFor(const ClusterStateRef& state);
 
  private:
-  std::mutex mutex_;  // guards what follows
-  ClusterStateRef seen_ = std::make_shared<const ClusterState>();
-  std::map<std::string, HealthNote> by_service_;
-  std::shared_ptr<const std::vector<HealthNote>> notes_;
+  Mutex mutex_;
+  ClusterStateRef seen_ ABSL_GUARDED_BY(mutex_) = std::make_shared<const ClusterState>();
+  std::map<std::string, HealthNote> by_service_ ABSL_GUARDED_BY(mutex_);
+  std::shared_ptr<const std::vector<HealthNote>> notes_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
@@ -13,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/node/ask_and_wait.h"
@@ -50,7 +50,7 @@ class Pinger {
 
   // Empty while the ping for another request is in progress.
   std::string Answer(const std::string& from, const std::string& id) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (from == member_ && id == id_) return answer_;
     if (answer_ == kPending || !worker_.Post([this, from] { Ping(from); })) return "";
     member_ = from;
@@ -62,13 +62,16 @@ class Pinger {
  private:
   void Ping(const std::string& member) {
     const absl::StatusOr<PingResult> result = ping_(member, kPingTimeout);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     answer_ = result.ok() ? absl::StrCat(TimeText(result->udp), " ", TimeText(result->tcp)) : "";
   }
 
   const PingFunction ping_;
-  std::mutex mutex_;
-  std::string member_, id_, answer_;    // of the latest request; guarded by mutex_
+  Mutex mutex_;
+  // These three belong to the latest request.
+  std::string member_ ABSL_GUARDED_BY(mutex_);
+  std::string id_ ABSL_GUARDED_BY(mutex_);
+  std::string answer_ ABSL_GUARDED_BY(mutex_);
   WorkerPool worker_{"sotto-ping", 1};  // last, because its work uses the other members
 };
 

@@ -10,7 +10,7 @@ namespace sotto {
 std::optional<LostReplicas::Count> LostReplicas::Judge(const NodeView& view,
                                                        const std::vector<MemberInfo>& earlier,
                                                        bool is_minority) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Count count;
   if (is_minority || is_confirmed_) {
     for (const std::vector<MemberInfo>* members : {&earlier, &view.members}) {
@@ -33,7 +33,7 @@ std::optional<LostReplicas::Count> LostReplicas::Judge(const NodeView& view,
 
 void LostReplicas::NoteRows(const std::vector<DiscoveryRow>& rows, int64_t elapsed_ms) {
   constexpr int kQuietIntervalsMax = 4;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (Lost& lost : std::views::values(lost_)) {
     const auto row = std::ranges::find(rows, lost.id, &DiscoveryRow::id);
     if (row == rows.end()) {  // a replica that stops deletes its row
@@ -48,7 +48,7 @@ void LostReplicas::NoteRows(const std::vector<DiscoveryRow>& rows, int64_t elaps
 }
 
 bool LostReplicas::IsFollowing() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return !lost_.empty();
 }
 

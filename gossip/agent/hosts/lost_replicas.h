@@ -9,12 +9,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "gossip/base/mutex.h"
 #include "sotto/node.h"
 #include "store/discovery.h"
 
@@ -50,9 +50,9 @@ class LostReplicas {
 
   const std::string cluster_;
   const int64_t interval_ms_;
-  mutable std::mutex mutex_;          // guards what follows
-  std::map<std::string, Lost> lost_;  // by name; empty outside a minority
-  bool is_confirmed_ = false;
+  mutable Mutex mutex_;
+  std::map<std::string, Lost> lost_ ABSL_GUARDED_BY(mutex_);  // by name; empty outside a minority
+  bool is_confirmed_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace sotto
