@@ -76,6 +76,18 @@ class LogReads(unittest.TestCase):
             self.assertEqual(messages("gossip/a.cc", code + "\n"), [])
 
 
+class PlainMutexes(unittest.TestCase):
+    def test_the_agent_and_the_server_use_the_annotated_mutex(self):
+        for code in ["std::mutex mutex_;", "static std::shared_mutex mutex;",
+                     "const std::lock_guard lock(mutex_);", "std::unique_lock lock(mutex_);"]:
+            for path in ["gossip/agent/a.cc", "gossip/server/log/outbox.cc"]:
+                self.assertIn("use Mutex and MutexLock", messages(path, code + "\n")[0])
+            for path in ["gossip/server/log/log.cc", "gossip/base/a.cc", "tests/a.cc"]:
+                self.assertEqual(messages(path, code + "\n"), [])
+        for code in ["const MutexLock lock(mutex_);", "// as std::mutex does"]:
+            self.assertEqual(messages("gossip/agent/a.cc", code + "\n"), [])
+
+
 class Functions(unittest.TestCase):
     def spans(self, code):
         return list(tidy_rules.functions_of(tidy_rules.strip_code(code)))

@@ -6,7 +6,8 @@ import functools
 import os
 import re
 
-from house import core_sources, doc_links, log_reads, message_searches, python_client, review_guide
+from house import (core_sources, doc_links, log_reads, message_searches, plain_mutexes,
+                   python_client, review_guide)
 
 LINE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -238,6 +239,7 @@ def _sources(path, text):
     yield from _includes(path, text)
     yield from _upward(path, text)
     yield from log_reads.check(path, code)
+    yield from plain_mutexes.check(path, code)
     if path.startswith(PUBLIC):
         yield from _public_header(path, text)
     for first, last in functions_of(code):
@@ -257,7 +259,7 @@ def _sources(path, text):
         yield from _match_lines(code, r"^\s*using namespace\b", "{} in a header")
     yield from _match_lines(code, r"\bstd::(v?format(_to(_n)?)?|print(ln)?)\b",
                             "{} prints Debian's absl::string_view as a list; use absl::StrFormat")
-    yield from _match_lines(code, r"\babsl::Mutex\b", "{}: use std::mutex")
+    yield from _match_lines(code, r"\babsl::Mutex\b", "{}: use Mutex from gossip/base/mutex.h")
     yield from _match_lines(code, r"\bfor \([^;)]*[^:]:[^:](?:[^;)]|\(\*\w+\))*\bView\(\)->",
                             "{}: hold the view; a range's temporaries end before its loop")
     yield from _match_lines(code, r"\bDISABLED_\w+", "{}: a test runs or does not exist")
