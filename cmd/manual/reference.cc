@@ -11,7 +11,7 @@
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sottod/command_line.h"
-#include "gossip/agent/findings/setup_advice.h"
+#include "gossip/server/codes/advice.h"
 #include "gossip/server/codes/codes.h"
 #include "store/files/state_directory.h"
 
@@ -107,10 +107,8 @@ std::string ErrorCodeReference() {
       "have lower-case codes. `sotto explain CODE` prints one entry, and works without a daemon."
       "\n\n| Code | Meaning | Cause | What to do |\n|---|---|---|---|\n");
   for (const CodeInfo& info : AllCodes()) {
-    std::string fix = MarkdownCell(info.fix);
-    for (const SetupAdvice* variant : AdviceVariants(info.code)) {
-      fix += "<br>" + MarkdownCell(LabelledFix(*variant));
-    }
+    std::string fix = MarkdownCell(FindAdvice(info.code).fix);
+    for (const std::string& other : FixesBySetup(info.code)) fix += "<br>" + MarkdownCell(other);
     absl::StrAppend(&page, "| `", std::string(info.code), "` | ", MarkdownCell(info.what), " | ",
                     MarkdownCell(info.why), " | ", fix, " |\n");
   }

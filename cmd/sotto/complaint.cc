@@ -5,7 +5,7 @@
 #include "cmd/sotto/context.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
-#include "gossip/server/codes/codes.h"
+#include "gossip/server/codes/advice.h"
 #include "sotto/coded_error.h"
 
 namespace sotto::cli {
@@ -88,19 +88,14 @@ Complaint ComplaintOf(const absl::Status& status) {
   complaint.exit = ExitCodeOf(status);
   complaint.code = ErrorCode(status);
   complaint.message = std::string(status.message());
-  const bool coded = !complaint.code.empty();
-  if (!coded) complaint.code = codes::kInternal;  // every error that is meant has a code
+  // Every error that is meant has a code.
+  if (complaint.code.empty()) complaint.code = codes::kInternal;
   for (auto& [label, text] : LinesOf(status)) complaint.Add(label, std::move(text));
-  const CodeInfo* page = coded ? FindCode(complaint.code) : nullptr;
-  if (page != nullptr && !HasOwnAdvice(status)) {
-    if (!HasLine(complaint, "why") && !page->why.empty()) {
-      complaint.Add("why", std::string(page->why));
-    }
-    if (!HasLine(complaint, "do") && !page->fix.empty()) {
-      complaint.Add("do", std::string(page->fix));
-      complaint.has_page_advice = true;
-    }
-  }
+  const CodeAdvice general = FindAdvice(ErrorCode(status));
+  if (general.fix.empty() || HasOwnAdvice(status)) return complaint;
+  if (!HasLine(complaint, "why")) complaint.Add("why", general.why);
+  complaint.has_page_advice = !HasLine(complaint, "do");
+  if (complaint.has_page_advice) complaint.Add("do", general.fix);
   return complaint;
 }
 

@@ -9,6 +9,7 @@
 
 #include "gossip/agent/findings/setup_advice.h"
 #include "gossip/agent/settings.h"
+#include "gossip/server/codes/advice.h"
 #include "gossip/server/config/config.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
@@ -62,8 +63,8 @@ Complaint WithSetupAdvice(const Context& context, Complaint complaint) {
   if (complaint.has_page_advice || complaint.code.starts_with("DAEMON_")) {
     setup |= FindAddressedNode(context).setup & ~NodeSetup::kServerStore;
   }
-  if (const SetupAdvice* variant = FindSetupAdvice(complaint.code, setup)) {
-    advice->second = variant->fix;
+  if (FindSetupAdvice(complaint.code, setup) != nullptr) {
+    advice->second = FindAdvice(complaint.code, setup).fix;
   }
   return complaint;
 }

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/error_details.h"
-#include "gossip/server/codes/codes.h"
+#include "gossip/server/codes/advice.h"
 #include "sotto/coded_error.h"
 
 namespace sotto {
@@ -42,10 +42,8 @@ constexpr Advice kAdvice[] = {
 std::string WebErrorText(const absl::Status& status) {
   const std::string code = ErrorCode(status);
   std::string text = absl::StrCat("error ", code, ": ", status.message(), "\n");
-  const CodeInfo* page = FindCode(code);
-  if (page == nullptr || (code == codes::kWebConfigInvalid && HasOwnAdvice(status))) return text;
-  std::string why(page->why);
-  std::string fix(page->fix);
+  auto [why, fix] = FindAdvice(code);
+  if (fix.empty() || (code == codes::kWebConfigInvalid && HasOwnAdvice(status))) return text;
   for (const Advice& advice : kAdvice) {
     if (advice.code != code) continue;
     if (!advice.why.empty()) why = advice.why;

@@ -5,25 +5,19 @@
 #include <atomic>
 #include <memory>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/server/codes/codes.h"
+#include "gossip/server/codes/advice.h"
 #include "gossip/server/config/config.h"
 
 namespace sotto {
 
 struct RealValues {
-  // What the pages say, and what it is here: {"7950", "7952"}.
-  std::vector<std::pair<std::string, std::string>> replacements;
+  Placeholders placeholders;
   // Bits of NodeSetup. Copies share them, because a reload can change the node's certificate.
   std::shared_ptr<std::atomic<int>> setup = std::make_shared<std::atomic<int>>(0);
 };
 RealValues RealValuesOf(const Config& config, bool is_embedded = false);
-
-// The fix of a page, to be pasted on this machine.
-std::string Advise(const CodeInfo& page, const RealValues& values);
 
 // The error's code and message, and then the cause and the fix from its page.
 std::string AdviceText(const absl::Status& error, const RealValues& values = {});

@@ -58,13 +58,13 @@ constexpr SetupAdvice kRows[] = {
     // Members.
     {kReplica, "MEMBER_DEAD died",
      "A replaced replica drops off the list by itself. If the member should be running, read its "
-     "log and check the network. Remove a host that is gone for good with `sotto forget NAME`.",
+     "log and check the network. Remove a host that is gone for good with `sotto forget {member}`.",
      "A replaced replica drops off the list by itself. If $0 should be running, read the log there "
      "and check the network. If it is a host that is gone for good",
      "sotto forget $1"},
     {kReplica, codes::kContactsUnreached,
      "Give each replica its own address in gossip.bind. Allow UDP and TCP between the replicas, "
-     "and test each address with `nc -vz HOST 7950`. Then compare sync.tls.ca."},
+     "and test each address with `nc -vz {contact}`. Then compare sync.tls.ca."},
 
     // Certificates.
     {kCompanyCertificate, kExpiry,
@@ -119,7 +119,7 @@ constexpr SetupAdvice kRows[] = {
      "about Systems, run the SQL that `sotto keys status` prints."},
     {kReplica, codes::kKeyStillNeeded,
      "A departed replica stops counting after a few minutes, so wait. Start any other member that "
-     "is named, remove it with `sotto forget NAME`, or repeat the command with --yes-lock-out "
+     "is named, remove it with `sotto forget {member}`, or repeat the command with --yes-lock-out "
      "NAME."},
     {kCompanyCertificate | kReplica, codes::kPeerKeyBad,
      "Find the member in the log, and stop it. If it is compromised, also revoke its certificate "

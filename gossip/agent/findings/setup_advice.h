@@ -29,7 +29,7 @@ struct NodeSetup {
 struct SetupAdvice {
   int when = 0;            // any one of these bits
   std::string_view codes;  // separated by spaces
-  std::string_view fix;    // replaces the page's fix
+  std::string_view fix;    // replaces the page's fix, and has the same placeholders
   // Unless null, these replace the remedy and the command of the FindingKind.
   const char* remedy = nullptr;
   const char* command = "sotto explain $2";

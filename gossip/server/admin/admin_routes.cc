@@ -46,7 +46,7 @@ struct Call {
   const ApiRequest& request;
   AdminBackend& backend;
   const EventRing& events;
-  RealValues* advice;                              // replaces the examples in an error's advice
+  Placeholders* advice;                            // for the advice in an error
   std::shared_ptr<const SecretBytes>* secret_end;  // for HttpResponse
 };
 
@@ -61,10 +61,7 @@ Observer CurrentObserver(const AdminBackend& backend) {
 std::string ActorOf(const Call& call) { return absl::StrCat("uid ", call.request.peer_uid); }
 
 void AdviseAbout(const Call& call, const std::string& member) {
-  if (!IsValidMemberName(member)) return;
-  for (const char* command : {"sotto ping ", "sotto members show ", "sotto forget "}) {
-    call.advice->replacements.emplace_back(absl::StrCat(command, "NAME"), command + member);
-  }
+  if (IsValidMemberName(member)) call.advice->member = member;
 }
 
 std::chrono::milliseconds TimeoutFrom(std::optional<double> seconds) {
@@ -150,8 +147,7 @@ Answer PostTags(const Call& call, const api::TagsRequest& request) {
 Answer PostJoin(const Call& call, const api::JoinRequest& request) {
   if (const auto contact = ParseConfigAddress(request.contacts.front(), kDefaultPort);
       contact.ok() && request.contacts.size() == 1) {
-    call.advice->replacements.emplace_back(absl::StrCat("HOST ", kDefaultPort),
-                                           absl::StrCat(contact->host, " ", contact->port));
+    call.advice->contact = absl::StrCat(contact->host, " ", contact->port);
   }
   SOTTO_ASSIGN_OR_RETURN(const int answered,
                          call.backend.Join(request.contacts, TimeoutFrom(request.timeout_s)));
@@ -789,7 +785,8 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     if (binding.route != target.route) continue;
     RealValues advice = own;
     ApiReply reply;
-    Answer answer = RunHandler(binding, {request, backend, events, &advice, &reply.secret_end});
+    Answer answer =
+        RunHandler(binding, {request, backend, events, &advice.placeholders, &reply.secret_end});
     // Heartbeats would flood the log. The registry logs each change of health.
     const bool is_repeated =
         binding.route == &api::kPostRenderReport || binding.route == &api::kPostVipReport ||

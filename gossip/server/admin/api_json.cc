@@ -446,10 +446,8 @@ std::string ProblemJson(int http_status, const absl::Status& status, const RealV
                    .title = code,
                    .detail = Shorten(std::string(status.message())),
                    .detail_has_fix = HasOwnAdvice(status)};
-  if (const CodeInfo* info = FindCode(code)) {
-    out.title = info->what;
-    if (!out.detail_has_fix) out.fix = Advise(*info, values);
-  }
+  if (const CodeInfo* info = FindCode(code)) out.title = info->what;
+  if (!out.detail_has_fix) out.fix = FindAdvice(code, *values.setup, values.placeholders).fix;
   return api::JsonLine(api::ToJson(out));
 }
 

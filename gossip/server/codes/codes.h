@@ -14,7 +14,8 @@ struct CodeInfo {
   std::string_view code;  // KEY_BAD_LENGTH, or a drop reason such as bad_tag
   std::string_view what;  // what happened, one sentence
   std::string_view why;   // the usual causes
-  std::string_view fix;   // what to do: commands that can be pasted
+  // What to do, with commands that can be pasted. FindAdvice (advice.h) fills in its placeholders.
+  std::string_view fix_pattern;
 };
 
 // Sorted by code.

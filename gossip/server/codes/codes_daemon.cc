@@ -13,13 +13,13 @@ constexpr CodeInfo kDaemonPages[] = {
     {"ADMIN_FOLDER_UNSAFE",
      "The directory of the admin socket is writable by other users or owned by another user.",
      "admin.socket is in a shared directory such as /tmp, or another user created the directory.",
-     "Give the socket a private directory: `install -d -m 0700 -o sotto /run/sotto`."},
+     "Give the socket a private directory: `install -d -m 0700 -o {user} {socket_dir}`."},
     {"ADMIN_FOLDER_UNUSABLE",
      "The node cannot create, open or set the group of the directory of the admin socket.",
      "The parent directory is missing or not writable, or the path is a symbolic link. If "
      "admin.group is set, the user that runs the node must be a member of that group.",
      "If admin.group is set, add the node's user to that group with `usermod -aG GROUP USER`. If "
-     "the directory is missing, create it: `install -d -m 0700 -o sotto /run/sotto`."},
+     "the directory is missing, create it: `install -d -m 0700 -o {user} {socket_dir}`."},
     {"ADMIN_GROUP_SHUT_OUT", "Users in admin.group cannot access the admin socket.",
      "The user that runs the node is not a member of the group, or the group cannot enter the "
      "directory that contains the socket.",
@@ -37,7 +37,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "advertises its internal address. Outbound traffic works, so this node sees the others as "
      "alive while they see it as dead. The host's IP address may also have changed.",
      "Set gossip.advertise to the HOST:PORT that the other nodes can reach, and restart the node. "
-     "Test it from another host with `nc -vz HOST 7950`. UDP must be open on the same port."},
+     "Test it from another host with `nc -vz {contact}`. UDP must be open on the same port."},
     {"APP_SOCKET_CLOSED", "Applications cannot use this node.",
      "admin.app_socket could not be created or was deleted, or the group in admin.app_group cannot "
      "access it.",
@@ -45,7 +45,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "directory owned by the node's user. Then restart the node."},
     {"ADMIN_SOCKET_UNUSABLE", "The node cannot create the admin socket.",
      "A file that is not a socket exists at that path, or the directory is not writable.",
-     "Check the directory with `ls -l /run/sotto`. Remove the conflicting file, or change "
+     "Check the directory with `ls -l {socket_dir}`. Remove the conflicting file, or change "
      "admin.socket."},
     {"API_BAD_ANSWER", "The response on the admin socket is not a valid sotto API response.",
      "Another program is listening on the socket, or the versions of sotto and the node are "
@@ -124,11 +124,11 @@ constexpr CodeInfo kDaemonPages[] = {
      "reach other running replicas.",
      "The seed nodes are not running yet, their addresses are wrong, or a firewall blocks the "
      "port. The node keeps retrying, and this warning clears when one responds.",
-     "Check gossip.join, and test each address with `nc -vz HOST 7950`. To try another member, run "
-     "`sotto join HOST:7950`."},
+     "Check gossip.join, and test each address with `nc -vz {contact}`. To try another member, run "
+     "`sotto join HOST:{port}`."},
     {"DAEMON_FORBIDDEN", "This user does not have permission to open the admin socket.",
      "Only root, the user that runs the node and the members of admin.group have access.",
-     "Run the command as the daemon's user, for example `sudo -u sotto sotto status`, or add your "
+     "Run the command as the daemon's user, for example `sudo -u {user} sotto status`, or add your "
      "user to admin.group. For an application, add its user to the group sotto-app."},
     {"DAEMON_GONE", "The node closed the connection before it finished responding.",
      "The node stopped or restarted during the request.",
@@ -139,8 +139,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "For sottod under systemd, run `journalctl -u sottod -n 20`."},
     {"DAEMON_UNREACHABLE", "sotto cannot connect to the node on the admin socket.",
      "The node is not running, or it uses a different admin.socket.",
-     "Check `systemctl status sottod`. To select a socket, use `sotto --target "
-     "unix:/run/sotto/admin.sock status`. On a new host, run `sotto init` or `sotto join` first."},
+     "Check `systemctl status sottod`. To select a socket, use `sotto --target unix:{socket} "
+     "status`. On a new host, run `sotto init` or `sotto join` first."},
     {"DEADLINE_EXCEEDED", "The command timed out.",
      "The node is busy or is waiting for other members.",
      "Check `sotto status`, then retry with a longer --timeout."},
@@ -162,7 +162,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "purpose, list seed nodes in gossip.join and set discovery.enabled = false."},
     {"FORGET_SELF", "A node cannot forget itself.",
      "The name given to `sotto forget` is this node's own name.",
-     "To remove this node, run `sotto leave` here, or stop it and run `sotto forget NAME` on "
+     "To remove this node, run `sotto leave` here, or stop it and run `sotto forget {member}` on "
      "another node."},
     {"HTTPS_CERT_EXPIRES", "The certificate in http.tls.cert expires soon or has expired.",
      "Its renewal is late, or the renewed files are unusable. After the expiry, Prometheus and "
@@ -180,11 +180,11 @@ constexpr CodeInfo kDaemonPages[] = {
      "The Consul API also uses this code for an empty service whose lost instances it cannot "
      "probe.",
      "Check that the gossip port is open between the nodes for UDP and TCP, for example with `nc "
-     "-vz HOST 7950`."},
+     "-vz {contact}`."},
     {"JOIN_FAILED", "This node has not joined through any seed node yet and keeps retrying.",
      "The seed nodes are down, their addresses are wrong, a firewall blocks the port, or they use "
      "a different CA or cluster key.",
-     "Test the connection with `nc -vz HOST 7950`, and check `sotto status` for rejected "
+     "Test the connection with `nc -vz {contact}`, and check `sotto status` for rejected "
      "connections."},
     {"LAB_FILE", "The demo cannot write a temporary file.",
      "The disk is full, or the temporary directory is not writable.",
@@ -215,33 +215,32 @@ constexpr CodeInfo kDaemonPages[] = {
     {"LOG_UNWRITABLE", "The node cannot open the log file for writing.",
      "log.file is a directory, or the node may not write there. The packaged systemd unit makes "
      "most of the file system read-only.",
-     "Use a file in /var/log/sotto, which the package creates. Another directory must be writable "
-     "for the node's user, and needs ReadWritePaths= in a drop-in of the unit. To log to standard "
+     "Use a file in {log_dir}, which the package creates. Another directory must be writable for "
+     "the node's user, and needs ReadWritePaths= in a drop-in of the unit. To log to standard "
      "error, unset log.file."},
     {"MEMBER_DEAD", "A member has stopped answering.",
      "Its host or its process is down, or the network is partitioned. This does not affect the "
      "other members' health.",
-     "Start the node there. `sotto members show NAME` shows what the others observed. Remove a "
-     "host that is gone for good with `sotto forget NAME`."},
+     "Start the node there. `sotto members show {member}` shows what the others observed. Remove a "
+     "host that is gone for good with `sotto forget {member}`."},
     {"MEMBER_FLAPS", "A member keeps switching between dead and alive.",
      "Its advertised address is unreachable, its host is overloaded, or its daemon keeps "
      "crashing. Its return is reported to event streams and handlers only after it has responded "
      "for 30 seconds.",
-     "`sotto members show NAME` shows which nodes cannot reach it. Also run `sotto status` on "
+     "`sotto members show {member}` shows which nodes cannot reach it. Also run `sotto status` on "
      "that member."},
     {"MEMBER_UNKNOWN", "The cluster has no member with that name.",
      "The name is misspelled, or the member was removed from the member list.",
      "List all members with `sotto members --all`."},
     {"MINORITY", "This node can reach fewer than half of the known members.",
      "The network is partitioned, or most nodes are down.",
-     "Check the network. Remove permanently lost nodes with `sotto forget NAME`."},
+     "Check the network. Remove permanently lost nodes with `sotto forget {member}`."},
     {"NAME_CONFLICT", "Another process is using this node's name.",
      "A configuration was copied to a second host, or a second daemon was started. One of the two "
      "processes stops gossiping.",
-     "Find the other process's address with `sotto members show NAME`. Stop the process that "
+     "Find the other process's address with `sotto members show {member}`. Stop the process that "
      "reports this, or stop the other one and restart this one. If both must run, give each its "
-     "own "
-     "node.name and certificate."},
+     "own node.name and certificate."},
     {"NODE_UNRESPONSIVE", "The gossip thread of the node is not responding.",
      "The host is overloaded, or sotto has a bug.",
      "Check the load with `uptime`. If it is normal, report a bug and restart the node. For sottod "
@@ -258,7 +257,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "commands are not available to admin.group, and the view socket is read-only. The application "
      "socket serves reads, state, topics, locks and a user's own service instances. A host of a "
      "limited group may use only what `sotto invite --rules` lists.",
-     "Run the command as root or as the daemon's user, for example `sudo -u sotto sotto status`."},
+     "Run the command as root or as the daemon's user, for example `sudo -u {user} sotto status`."},
     {"OPTIONS_INVALID", "The node's options are invalid or conflict with each other.",
      "The configuration, or the program that embeds the library, sets an unsupported value.",
      "Correct the option. For sottod, validate the configuration with `sotto config check`."},
@@ -302,7 +301,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "Correct or shorten the tags. `sotto tags` shows the current ones."},
     {"TARGET_INVALID", "The --target value is not a Unix socket path.",
      "The admin API is only available on a Unix socket, not on a host and port.",
-     "Pass a socket path, for example `sotto --target unix:/run/sotto/admin.sock status`."},
+     "Pass a socket path, for example `sotto --target unix:{socket} status`."},
     {"USAGE", "The command line is invalid.",
      "A command or option is misspelled, or the number of arguments is wrong.",
      "Run `sotto --help` or `sotto COMMAND --help`."},

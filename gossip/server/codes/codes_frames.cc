@@ -102,7 +102,7 @@ constexpr CodeInfo kFramesPages[] = {
      "and network."},
     {"too_long", "A packet was dropped because it exceeds the size limit.",
      "Other software is sending to the gossip port.",
-     "No action is needed unless the count keeps rising. `tcpdump -n udp port 7950` shows the "
+     "No action is needed unless the count keeps rising. `tcpdump -n udp port {port}` shows the "
      "senders."},
     {"too_short", "A packet was dropped because it is too short to be valid.",
      "A port scanner sent it, or it was truncated in transit.",

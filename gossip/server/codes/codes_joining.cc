@@ -93,7 +93,7 @@ constexpr CodeInfo kJoiningPages[] = {
      "it is cut off, and the name's last host may still be running. Or the shared database is "
      "down, out of date, or waiting for `sotto kek rekey`.",
      "Run `sotto status` on the issuer, and try again when the cause is gone. If members are "
-     "missing, start them, run `sotto forget NAME` for those that will not return, or create a "
+     "missing, start them, run `sotto forget {member}` for those that will not return, or create a "
      "token on this issuer with `sotto invite NAME`."},
     {"ISSUER_NOT_TRUSTED",
      "The members do not trust the CA that this node uses to issue certificates.",
@@ -125,7 +125,7 @@ constexpr CodeInfo kJoiningPages[] = {
     {"JOIN_UNANSWERED", "This host is configured but has not reached any other member yet.",
      "Usually a firewall blocks UDP. Redeeming the token needs only TCP, but gossip needs UDP and "
      "TCP.",
-     "Open port 7950 for UDP and TCP between the hosts, then check `sotto status`."},
+     "Open port {port} for UDP and TCP between the hosts, then check `sotto status`."},
     {"JOIN_UNREACHABLE", "This host cannot connect to the inviting host.",
      "The inviting host is down, a firewall blocks its port, its address has changed, or the path "
      "drops large packets.",
@@ -159,7 +159,7 @@ constexpr CodeInfo kJoiningPages[] = {
      "The new certificate is for another node, or it expires no later than the current one. "
      "A node also refuses a certificate until it has stored the new CA.",
      "Check that this node's disk is writable. On the issuer, check the CA's expiry date with "
-     "`sotto certs ls --dir /var/lib/sotto/authority`."},
+     "`sotto certs ls --dir {state_dir}/authority`."},
     {"REQUEST_INVALID", "The issuer rejected a certificate request.",
      "The request is corrupt, belongs to another TLS session, or is signed with the wrong key.",
      "Run the same `sotto join` command again. If it still fails, compare `sotto version` on both "
@@ -180,8 +180,8 @@ constexpr CodeInfo kJoiningPages[] = {
      "It cannot read or write the file `invitations` in its state directory. It retries every few "
      "seconds and admits no hosts until it succeeds. Or it cannot evict a host that joined with a "
      "revoked token.",
-     "Check the free space with `df /var/lib/sotto`, and check the directory's permissions. If a "
-     "host could not be evicted, evict it on another issuer."},
+     "Check the free space with `df {state_dir}`, and check the directory's permissions. If a host "
+     "could not be evicted, evict it on another issuer."},
     {"TOKEN_ENDED", "The join token has expired or was revoked.",
      "Tokens expire after one hour unless `sotto invite --valid` sets another period. `sotto "
      "invite --revoke-all`, `sotto evict` and `sotto restore` revoke tokens.",

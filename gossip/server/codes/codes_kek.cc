@@ -107,7 +107,7 @@ constexpr CodeInfo kKekPages[] = {
     {"KEY_CACHE_UNWRITABLE", "The node cannot write the key cache in the state directory.",
      "The disk is full, or the directory is read-only or owned by another user. The node keeps "
      "running, but its next start needs the database.",
-     "Check `df -h /var/lib/sotto` and `ls -ld /var/lib/sotto`."},
+     "Check `df -h {state_dir}` and `ls -ld {state_dir}`."},
     {"KEY_CORRUPT", "The encrypted cluster key in the database is corrupt or in the wrong row.",
      "The row was edited or truncated, or it was copied from another cluster or key generation. "
      "Clusters that share a table each need their own row, named ClusterEncryptionKey:CLUSTER.",

@@ -91,7 +91,7 @@ constexpr CodeInfo kKeysPages[] = {
      "The server is a standby or in read-only mode, or this user cannot write to the SQLite file "
      "or its directory.",
      "For a server, make it writable or put the primary in store.url. For SQLite, check the "
-     "permissions and run `chown sotto: FILE`."},
+     "permissions and run `chown {user}: FILE`."},
     {"DB_REFUSED", "The connection to the database server was refused.",
      "The server is not running, is starting or stopping, or listens on another port or socket. If "
      "other hosts can connect, a firewall probably rejects this host's connections.",
@@ -144,7 +144,7 @@ constexpr CodeInfo kKeysPages[] = {
     {"DB_UNREADABLE", "This user does not have permission to read the database file.",
      "Another user owns the file.",
      "Run the command as the user that runs the node. If the node itself reports this error, run "
-     "`chown sotto: FILE`."},
+     "`chown {user}: FILE`."},
     {"DISK_FULL", "The disk is full.",
      "The file system or the user's quota has no space left. The existing file was not changed.",
      "Check `df -h`, free some space, and retry."},
@@ -163,7 +163,7 @@ constexpr CodeInfo kKeysPages[] = {
      "Check the path, and check the file's size with `ls -l PATH`."},
     {"FILE_UNREADABLE", "This user does not have permission to read the file.",
      "Another user owns the file, or this user cannot access a parent directory.",
-     "Check the permissions with `namei -l PATH`. If the node needs the file, run `chown sotto: "
+     "Check the permissions with `namei -l PATH`. If the node needs the file, run `chown {user}: "
      "PATH`."},
     {"FILE_UNWRITABLE", "The file cannot be written.",
      "This user cannot write to the directory, or the file system is read-only or failing.",
@@ -173,14 +173,14 @@ constexpr CodeInfo kKeysPages[] = {
      "Run `chmod o-w PATH`."},
     {"FILE_WRONG_OWNER", "A file that contains a secret is owned by another user.",
      "Secret files must be owned by root or by the user that runs the node.",
-     "Run `chown sotto: PATH`."},
+     "Run `chown {user}: PATH`."},
     {"FOLDER_UNWRITABLE", "The directory cannot be created.",
      "Its parent directory is missing, read-only or owned by another user.",
-     "Create it as root: `install -d -m 0700 -o sotto DIR`."},
+     "Create it as root: `install -d -m 0700 -o {user} DIR`."},
     {"FOLDER_WRITABLE", "Other users can write to a directory that contains a secret.",
      "Those users could replace the secret file.",
      "For a pod's emptyDir, set `medium: Memory`. Otherwise, run `chmod go-w DIR` and `chown "
-     "sotto: DIR`."},
+     "{user}: DIR`."},
     {"FRAME_COUNTER_EXHAUSTED", "An encrypted connection reached its message counter limit.",
      "One key may encrypt 2^23 chunks of a TCP connection. A busy topic reaches that within hours.",
      "No action is needed. The next connection has a new key, and a topic resends its messages. "
@@ -341,9 +341,8 @@ constexpr CodeInfo kKeysPages[] = {
      "evictions or orders to destroy keys. It recovers them from the other members, and warns "
      "until "
      "it sees every known member.",
-     "Check `dmesg` for disk errors. Start the members that are down, or run `sotto forget NAME` "
-     "for "
-     "hosts that will not return."},
+     "Check `dmesg` for disk errors. Start the members that are down, or run `sotto forget "
+     "{member}` for hosts that will not return."},
     {"STATE_EXHAUSTED", "The node's restart counter (boot number) has reached its maximum.",
      "A corrupt or forged membership update raised it to the highest value.",
      "Give the node a new name and a certificate for that name with `sotto certs issue NAME`."},
@@ -359,16 +358,16 @@ constexpr CodeInfo kKeysPages[] = {
      "If the directory belongs to another node, give this node its own."},
     {"STATE_UNREADABLE", "The node cannot read its state file.",
      "Another user owns the file, or the file is world-writable.",
-     "Check `ls -l /var/lib/sotto`. Fix the owner with `chown -R sotto: /var/lib/sotto`, and set "
-     "the file's mode to 0600."},
+     "Check `ls -l {state_dir}`. Fix the owner with `chown -R {user}: {state_dir}`, and set the "
+     "file's mode to 0600."},
     {"STATE_UNWRITABLE", "The node cannot save its state.",
      "The disk is full or stalled, or the state directory or a file in it is missing, read-only or "
      "owned by another user. Or the database refuses the node's writes.",
      "If the database is read-only, make it writable. Otherwise, check the type, owner and mode of "
-     "the files in the state directory. Check `df -h /var/lib/sotto`. If `findmnt -T "
-     "/var/lib/sotto` shows `ro`, look for disk errors in the kernel log, and then run `mount -o "
-     "remount,rw MOUNTPOINT`. Create or repair the directory with `install -d -m 0700 -o sotto "
-     "/var/lib/sotto`."},
+     "the files in the state directory. Check `df -h {state_dir}`. If `findmnt -T {state_dir}` "
+     "shows `ro`, look for disk errors in the kernel log, and then run `mount -o remount,rw "
+     "MOUNTPOINT`. Create or repair the directory with `install -d -m 0700 -o {user} "
+     "{state_dir}`."},
     {"STORE_COPY_DIFFERS",
      "The data in the destination database does not match the source after the copy.",
      "Another process is writing to the destination, or a column there is too short. The source "
@@ -405,8 +404,8 @@ constexpr CodeInfo kKeysPages[] = {
      "No action is needed. After a failover, the node finds the new primary at its next poll."},
     {"STORE_URL_INVALID", "store.url is not a valid database URL.",
      "The URL is mistyped, contains a password, or disables TLS verification for a remote server.",
-     "Use a URL such as \"sqlite:/var/lib/sotto/sotto.db\", \"postgres://sotto@db.internal/app\" "
-     "or \"mysql://sotto@db.internal/app\". Put the password in store.password_file."},
+     "Use a URL such as \"sqlite:{state_dir}/sotto.db\", \"postgres://sotto@db.internal/app\" or "
+     "\"mysql://sotto@db.internal/app\". Put the password in store.password_file."},
 };
 
 }  // namespace

@@ -48,7 +48,7 @@ constexpr CodeInfo kLockPages[] = {
      "Every new voter must answer and write to its disk. The first list and a reset need that from "
      "every member and every former voter, because an unreachable one could still grant locks.",
      "Start or repair the member. If it is stopped for good, add `--gone NAME` to a reset. For a "
-     "first list, remove it with `sotto forget NAME`. An evicted host cannot be a new voter."},
+     "first list, remove it with `sotto forget {member}`. An evicted host cannot be a new voter."},
     {"LOCK_NOT_ELIGIBLE", "This node may not hold the lock at the moment.",
      "The service of --while-service does not pass here, or a node with a higher priority is "
      "waiting. For `sotto vip`, a device has no carrier or an address already exists. An "

@@ -48,7 +48,7 @@ constexpr CodeInfo kMessagesPages[] = {
      "The member is down, its certificate has expired, or a firewall blocks TCP to its gossip "
      "port. As a health warning, it means that topic messages or subscriptions have waited 5 s for "
      "a member that is alive, or that this node reaches the member only through other members.",
-     "If a certificate has expired, renew it. Test UDP and TCP with `sotto ping NAME`."},
+     "If a certificate has expired, renew it. Test UDP and TCP with `sotto ping {member}`."},
     {"MESSAGES_EXHAUSTED", "This node's queue of outgoing messages is full.",
      "The application sends faster than the receivers can process, or it sends to unresponsive "
      "members.",
@@ -102,7 +102,7 @@ constexpr CodeInfo kMessagesPages[] = {
     {"RTT_UNKNOWN", "The round-trip time between the two members cannot be estimated yet.",
      "This node has not received the network coordinates of both members. Each member sends its "
      "coordinates to one peer every 10 seconds.",
-     "Retry in a few minutes, or measure it with `sotto ping NAME` on one of the two members."},
+     "Retry in a few minutes, or measure it with `sotto ping {member}` on one of the two members."},
     {"SAID_NAME_RESERVED", "Event and query names that start with _sotto/ are reserved.",
      "sotto uses this prefix for its internal events and queries.", "Choose another name."},
     {"TOPICS_EXHAUSTED", "This node is at or near a limit of subscriptions or publishers.",

@@ -114,7 +114,7 @@ constexpr CodeInfo kRotationPages[] = {
      "Those members were down during the rotation. Without this key, they cannot gossip until "
      "they get a newer key from the database or from another member. A shared database keeps the "
      "key until each of them returns, is forgotten or expires.",
-     "Start those members, remove them with `sotto forget NAME`, or lock them out with "
+     "Start those members, remove them with `sotto forget {member}`, or lock them out with "
      "--yes-lock-out NAME."},
     {"KEY_TABLE_EMPTY", "The ClusterKeys table has no rows for this cluster yet.",
      "No node has started with this database since the table was created, or the rows were lost.",
@@ -131,7 +131,7 @@ constexpr CodeInfo kRotationPages[] = {
      "It has a per-node database and reaches at most half of the members, or it has only just "
      "started. It gets any newer key from the other members when it reconnects.",
      "Start the missing members, or check `sotto status` for network problems. Remove permanently "
-     "lost members with `sotto forget NAME`. To rotate anyway, run `sotto keys rotate`."},
+     "lost members with `sotto forget {member}`. To rotate anyway, run `sotto keys rotate`."},
     {"STORE_NOT_SHARED", "The key was not rotated because a member would not receive the new key.",
      "That member uses a different database and does not accept keys from peers. It uses a "
      "database server that this node does not, or is an application that manages its own keys. A "

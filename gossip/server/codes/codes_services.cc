@@ -66,7 +66,7 @@ constexpr CodeInfo kServicePages[] = {
      "node reaches half of the members or fewer, or no live member has a passing instance of that "
      "service or tag.",
      "Repair the network, or start the node on those members. If a member is gone for good, run "
-     "`sotto forget NAME`. To turn this off for a service, list it in catalog.never_stale."},
+     "`sotto forget {member}`. To turn this off for a service, list it in catalog.never_stale."},
     {"SERVICE_STARTING", "A new or undrained instance has not passed its health check yet.",
      "An instance is served after `rise` successful checks, or after the first report to a TTL "
      "check.",

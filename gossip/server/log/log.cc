@@ -15,7 +15,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/duration_text.h"
-#include "gossip/server/codes/codes.h"
+#include "gossip/server/codes/advice.h"
 #include "gossip/server/config/log_file.h"
 #include "gossip/server/program/journal.h"
 #include "gossip/server/text.h"
@@ -219,10 +219,9 @@ void DaemonLog::WriteLine(LogRecord record, uint64_t count) {
   if (count > 0) SetField(record, kCountKey, absl::StrCat(count));
   const std::string* reason = ReasonOf(record);
   if (record.level >= LogLevel::kWarn && reason != nullptr && !FindField(record, "hint")) {
-    const CodeInfo* info = FindCode(*reason);
-    if (info != nullptr && !info->fix.empty()) {
-      record.fields.emplace_back("hint", Advise(*info, options_.real_values));
-    }
+    const RealValues& values = options_.real_values;
+    const std::string hint = FindAdvice(*reason, *values.setup, values.placeholders).fix;
+    if (!hint.empty()) record.fields.emplace_back("hint", hint);
   }
   for (auto& [key, value] : record.fields) {
     if (value.size() > kMessageBytesMax) value = Shorten(value);

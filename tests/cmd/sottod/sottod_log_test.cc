@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <google/protobuf/wrappers.pb.h>
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <boost/json.hpp>
 #include <cstdio>
@@ -12,7 +13,8 @@
 
 #include "cmd/sottod/process.h"
 #include "gossip/server/advice.h"
-#include "gossip/server/codes/codes.h"
+#include "gossip/server/codes/advice.h"
+#include "gossip/server/config/service_user.h"
 #include "gossip/server/log/event_log.h"
 #include "gossip/server/log/log.h"
 #include "gossip/server/text.h"
@@ -247,17 +249,17 @@ TEST_F(LogTest, AHintHasTheValuesOfThisNode) {
   Config config;
   config.gossip.bind = {"127.0.0.1:7952"};
   config.admin.socket = "/srv/a/admin.sock";
-  const RealValues values = RealValuesOf(config);
-  EXPECT_THAT(Advise(*FindCode("STREAMS_EXHAUSTED"), values), HasSubstr("`ss -tn sport = :7952`"));
+  const Placeholders values = RealValuesOf(config).placeholders;
+  const auto fix_of = [&](const char* code) { return FindAdvice(code, 0, values).fix; };
+  EXPECT_THAT(fix_of("STREAMS_EXHAUSTED"), HasSubstr("`ss -tn sport = :7952`"));
   // The port in use can also be that of DNS or HTTP.
-  EXPECT_THAT(Advise(*FindCode("ADDRESS_IN_USE"), values), Not(HasSubstr("7952")));
-  EXPECT_THAT(Advise(*FindCode("DAEMON_UNREACHABLE"), values), HasSubstr("unix:/srv/a/admin.sock"));
-  EXPECT_THAT(Advise(*FindCode("ADMIN_FOLDER_UNSAFE"), values), HasSubstr(" /srv/a"));
+  EXPECT_THAT(fix_of("ADDRESS_IN_USE"), Not(HasSubstr("7952")));
+  EXPECT_THAT(fix_of("DAEMON_UNREACHABLE"), HasSubstr("unix:/srv/a/admin.sock"));
+  EXPECT_THAT(fix_of("ADMIN_FOLDER_UNSAFE"), HasSubstr(" /srv/a"));
   // The daemon's user, whatever it is called.
-  const std::string owner = Advise({"", "", "", "-o sotto"}, values).substr(3);
-  EXPECT_THAT(Advise(*FindCode("NOT_PERMITTED"), values),
-              HasSubstr("sudo -u " + owner + " sotto status"));
-  EXPECT_THAT(Advise(*FindCode("DB_UNREADABLE"), values), HasSubstr("chown " + owner + ": "));
+  const std::string owner = UserName(geteuid());
+  EXPECT_THAT(fix_of("NOT_PERMITTED"), HasSubstr("sudo -u " + owner + " sotto status"));
+  EXPECT_THAT(fix_of("DB_UNREADABLE"), HasSubstr("chown " + owner + ": "));
 }
 
 TEST_F(LogTest, ReopenFollowsAFileThatWasMovedAside) {

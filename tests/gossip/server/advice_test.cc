@@ -16,6 +16,8 @@
 #include "gossip/agent/diagnostics/member_health.h"
 #include "gossip/agent/findings/setup_advice.h"
 #include "gossip/agent/settings.h"
+#include "gossip/server/codes/advice.h"
+#include "gossip/server/codes/codes.h"
 #include "tests/support/test_pki.h"
 
 namespace sotto {
@@ -59,11 +61,7 @@ const SetupRule kSetupRules[] = {
      "LOCK_NO_VOTERS LOCK_VOTERS_EPHEMERAL LOCK_VOTER_DOWN"},
 };
 
-std::string FixIn(int setup, const CodeInfo& page) {
-  const RealValues values;
-  *values.setup = setup;
-  return Advise(page, values);
-}
+std::string FixIn(int setup, const CodeInfo& page) { return FindAdvice(page.code, setup).fix; }
 
 AgentStatus StatusIn(int setup) {
   AgentStatus status;
@@ -84,6 +82,48 @@ std::string AllAdviceIn(int setup, const CodeInfo& page) {
     text += "\n" + one.text + "\n" + one.remedy + ": " + one.command;
   }
   return text;
+}
+
+std::vector<int> SingleSetups() {
+  std::vector<int> setups = {0};
+  for (int bit = 1; bit <= NodeSetup::kImage; bit *= 2) setups.push_back(bit);
+  return setups;
+}
+
+// This finds an unknown placeholder, and one in a text that is shown without filling.
+TEST(PlaceholderTest, NoneReachesAUser) {
+  const std::regex placeholder(R"(\{\w+\})");
+  for (const CodeInfo& page : AllCodes()) {
+    std::set<std::string> texts = {std::string(page.what), FindAdvice(page.code).why};
+    for (const std::string& fix : FixesBySetup(page.code)) texts.insert(fix);
+    for (const int setup : SingleSetups()) texts.insert(AllAdviceIn(setup, page));
+    for (const std::string& text : texts) {
+      EXPECT_FALSE(std::regex_search(text, placeholder)) << page.code << ": " << text;
+    }
+  }
+}
+
+TEST(PlaceholderTest, NoFixSpellsOutAnExample) {
+  const Placeholders values = {
+      .port = 1, .socket = "S", .socket_dir = "D", .state_dir = "T", .log_dir = "L", .user = "U"};
+  const std::regex example("7950|/(run|var/lib|var/log)/sotto|(-o|sudo -u|chown|-R) sotto[ :]");
+  for (const CodeInfo& page : AllCodes()) {
+    std::set<std::string> fixes;
+    for (const int setup : SingleSetups()) fixes.insert(FindAdvice(page.code, setup, values).fix);
+    for (const std::string& fix : fixes) {
+      EXPECT_FALSE(std::regex_search(fix, example)) << page.code << ": " << fix;
+    }
+  }
+}
+
+TEST(PlaceholderTest, AValueIsCopiedAsItIs) {
+  EXPECT_THAT(FindAdvice("STATE_UNREADABLE", 0, {.state_dir = "/{user}/7950", .user = "app"}).fix,
+              HasSubstr("`chown -R app: /{user}/7950`"));
+}
+
+TEST(PlaceholderTest, TheExamplesAreTheDefaults) {
+  EXPECT_EQ(Placeholders().port, kDefaultPort);
+  EXPECT_THAT(FindAdvice("DIAL_FAILED").fix, HasSubstr("`nc -vz HOST 7950`"));
 }
 
 TEST(SetupAdviceTest, NoAdviceNamesWhatTheSetupRefuses) {

@@ -511,7 +511,7 @@ TEST_F(EmbeddedServer, TheAdviceNamesThisNodesPort) {
   const absl::Status error = CodedError(absl::StatusCode::kUnavailable, "ISOLATED", "alone");
   EXPECT_THAT(DescribeWithAdvice(error),
               testing::MatchesRegex("error ISOLATED: alone\n  why .*\n  do .*7950.*"));
-  EXPECT_THAT(DescribeWithAdvice(WithRealValues(error, {.replacements = {{"7950", "7961"}}})),
+  EXPECT_THAT(DescribeWithAdvice(WithRealValues(error, {.placeholders = {.port = 7961}})),
               HasSubstr("7961"));
   EXPECT_EQ(DescribeWithAdvice(absl::CancelledError("stopped")), "error: stopped");
   EXPECT_EQ(DescribeWithAdvice(absl::OkStatus()), "");

@@ -307,7 +307,7 @@ TEST_F(AdminServerTest, ErrorsAreProblems) {
 // A fix can be pasted: what the request names stands where the page has an example.
 TEST_F(AdminServerTest, TheFixHasWhatTheCallerSent) {
   AdminServer::Options options;
-  options.real_values.replacements = {{"sotto status", "sotto --target unix:/srv/s status"}};
+  options.real_values.placeholders.port = 7961;
   Serve(options);
   UnixHttp http(path_);
   const auto fix_of = [](const HttpReply& reply) {
@@ -316,7 +316,8 @@ TEST_F(AdminServerTest, TheFixHasWhatTheCallerSent) {
   EXPECT_THAT(fix_of(http.Get("/v1/rtt?a=gw-2&b=gw-9")), HasSubstr("`sotto ping gw-2`"));
   const std::string join = fix_of(http.Post("/v1/join", R"({"contacts":["nobody:1"]})"));
   EXPECT_THAT(join, HasSubstr("`nc -vz nobody 1`"));
-  EXPECT_THAT(join, HasSubstr("sotto --target unix:/srv/s status"));
+  EXPECT_THAT(fix_of(http.Post("/v1/join", R"({"contacts":["nobody:1","nobody:2"]})")),
+              HasSubstr("`nc -vz HOST 7961`"));
   // A text that no member can have as its name is not put into a command.
   EXPECT_THAT(fix_of(http.Get("/v1/rtt?a=x;reboot&b=gw-9")), HasSubstr("`sotto ping NAME`"));
 }

@@ -13,6 +13,7 @@
 #include "gossip/server/admin/api_json.h"
 #include "gossip/server/admin/api_keys_json.h"
 #include "gossip/server/admin/health.h"
+#include "gossip/server/codes/advice.h"
 #include "gossip/server/codes/codes.h"
 #include "sotto/endpoint_text.h"
 #include "tests/gossip/server/api/api_schema.h"
@@ -264,7 +265,7 @@ TEST(ApiJson, AProblemBringsThePageOfItsCode) {
   EXPECT_EQ(problem.at("code"), "MEMBER_UNKNOWN");
   EXPECT_EQ(problem.at("detail"), "no gw-9");
   ASSERT_NE(FindCode("MEMBER_UNKNOWN"), nullptr);
-  EXPECT_EQ(problem.at("fix").as_string(), FindCode("MEMBER_UNKNOWN")->fix);
+  EXPECT_EQ(problem.at("fix").as_string(), FindAdvice("MEMBER_UNKNOWN").fix);
 }
 
 // ---- health -----------------------------------------------------------------------------------

@@ -16,7 +16,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/output/width.h"
 #include "cmd/sotto/verb.h"
-#include "gossip/agent/findings/setup_advice.h"
+#include "gossip/server/codes/advice.h"
 #include "gossip/server/codes/codes.h"
 #include "sotto/error_codes.h"
 
@@ -27,16 +27,16 @@ namespace json = boost::json;
 
 json::string Text(std::string_view text) { return json::string(text.data(), text.size()); }
 
-json::object CodeJson(const CodeInfo& info) {
+json::object CodeJson(const CodeInfo& info, const std::string& fix) {
   return {{"code", Text(info.code)},
           {"what", Text(info.what)},
           {"why", Text(info.why)},
-          {"fix", Text(info.fix)}};
+          {"fix", Text(fix)}};
 }
 
 int ListCodes(Context& context, const std::string& columns) {
   json::array rows;
-  for (const CodeInfo& info : AllCodes()) rows.push_back(CodeJson(info));
+  for (const CodeInfo& info : AllCodes()) rows.push_back(CodeJson(info, FindAdvice(info.code).fix));
   ListView view;
   view.columns = columns;
   const auto add = [&](const char* name, const char* key, bool wide) {
@@ -96,9 +96,9 @@ int ExplainLeak(Context& context) {
   const CodeInfo info{"leak", "Somebody outside the cluster may have one of its keys.",
                       "The response depends on what else the thief has. A new cluster key does not "
                       "keep out a thief who has a node's certificate, the CA key or access to the "
-                      "database.",
-                      fix};
-  return PrintOne(context, LocalEnvelope("sotto.code/1", CodeJson(info)), [&](std::ostream& out) {
+                      "database."};
+  const json::value envelope = LocalEnvelope("sotto.code/1", CodeJson(info, fix));
+  return PrintOne(context, envelope, [&](std::ostream& out) {
     PrintHead(out, info, PageColumns(context));
     for (const std::string& one : responses) PrintWrapped(out, "  do", one, PageColumns(context));
   });
@@ -115,14 +115,14 @@ int ExplainCode(Context& context, const std::string& code) {
     return context.Fail(
         complaint.Add("do", near.empty() ? "sotto explain" : "sotto explain " + near));
   }
-  const json::value envelope = LocalEnvelope("sotto.code/1", CodeJson(*info));
+  const std::string fix = FindAdvice(info->code).fix;
+  const json::value envelope = LocalEnvelope("sotto.code/1", CodeJson(*info, fix));
   return PrintOne(context, envelope, [&](std::ostream& out) {
     const size_t columns = PageColumns(context);
     PrintHead(out, *info, columns);
-    const std::vector<const SetupAdvice*> variants = AdviceVariants(info->code);
-    for (const SetupAdvice* one : variants) PrintWrapped(out, "  do", LabelledFix(*one), columns);
-    PrintWrapped(out, "  do", (variants.empty() ? "" : "Otherwise: ") + std::string(info->fix),
-                 columns);
+    const std::vector<std::string> variants = FixesBySetup(info->code);
+    for (const std::string& one : variants) PrintWrapped(out, "  do", one, columns);
+    PrintWrapped(out, "  do", (variants.empty() ? "" : "Otherwise: ") + fix, columns);
   });
 }
 

@@ -23,8 +23,8 @@ TEST(Codes, SayWhatWhyAndWhatToDo) {
     EXPECT_GT(info.what.size(), 10u) << info.code;
     EXPECT_EQ(info.what.back(), '.') << info.code;
     EXPECT_GT(info.why.size(), 5u) << info.code;
-    EXPECT_FALSE(info.fix.empty()) << info.code;
-    for (const std::string_view text : {info.what, info.why, info.fix}) {
+    EXPECT_FALSE(info.fix_pattern.empty()) << info.code;
+    for (const std::string_view text : {info.what, info.why, info.fix_pattern}) {
       EXPECT_EQ(std::count_if(text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }),
                 0)
           << info.code << ": " << text;
@@ -35,7 +35,7 @@ TEST(Codes, SayWhatWhyAndWhatToDo) {
 // A page is also read on its own, in `sotto explain` and in the docs.
 TEST(Codes, DoNotDeferToTheErrorMessage) {
   for (const CodeInfo& info : AllCodes()) {
-    for (const std::string_view text : {info.what, info.why, info.fix}) {
+    for (const std::string_view text : {info.what, info.why, info.fix_pattern}) {
       for (const std::string_view phrase : {"in the message", "he message has", "he message names",
                                             "he message says", "ee the message"}) {
         EXPECT_EQ(text.find(phrase), std::string_view::npos) << info.code << ": " << text;
