@@ -13,7 +13,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 #include "store/cluster_key.h"
@@ -129,8 +129,8 @@ absl::Status Story::Begin() {
           absl::StrCat("the daemon exited with code ", *exit, " (", lab_.name(node), ")");
       say_.Say(absl::StrCat(ended, ". Its log:"));
       say_.Plain(lab_.LogOf(node));
-      return WithLine(CodedError(absl::StatusCode::kInternal, codes::kDemoStepMissed, ended), "why",
-                      "the daemon's log is printed above");
+      return WithAdvice(CodedError(absl::StatusCode::kInternal, codes::kDemoStepMissed, ended),
+                        {.why = "the daemon's log is printed above"});
     }
     return Missed("all five nodes see five members");
   }

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_split.h"
 #include "cmd/sotto/context.h"
-#include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
 #include "gossip/server/codes/advice.h"
 #include "sotto/coded_error.h"
@@ -17,9 +17,11 @@ int RankOf(std::string_view label) {
   return static_cast<int>(found - std::begin(kOrder));
 }
 
-bool HasLine(const Complaint& complaint, std::string_view label) {
-  return std::any_of(complaint.lines.begin(), complaint.lines.end(),
-                     [&](const auto& line) { return line.first == label; });
+void AddLines(const char* label, const std::string& text, Complaint* complaint) {
+  if (text.empty()) return;
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) {
+    complaint->Add(label, std::string(line));
+  }
 }
 
 }  // namespace
@@ -33,8 +35,8 @@ Complaint& Complaint::Add(std::string label, std::string text) {
 }
 
 absl::Status UsageStatus(std::string_view message, std::string_view fix) {
-  absl::Status status = CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message);
-  return fix.empty() ? status : WithLine(status, "do", fix);
+  return WithAdvice(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message),
+                    {.fix = std::string(fix)});
 }
 
 bool IsRefusal(std::string_view code) {
@@ -90,12 +92,13 @@ Complaint ComplaintOf(const absl::Status& status) {
   complaint.message = std::string(status.message());
   // Every error that is meant has a code.
   if (complaint.code.empty()) complaint.code = codes::kInternal;
-  for (auto& [label, text] : LinesOf(status)) complaint.Add(label, std::move(text));
-  const CodeAdvice general = FindAdvice(ErrorCode(status));
-  if (general.fix.empty() || HasOwnAdvice(status)) return complaint;
-  if (!HasLine(complaint, "why")) complaint.Add("why", general.why);
-  complaint.has_page_advice = !HasLine(complaint, "do");
-  if (complaint.has_page_advice) complaint.Add("do", general.fix);
+  const ErrorAdvice advice = AdviceFor(status);
+  AddLines("tried", advice.tried, &complaint);
+  AddLines("what", advice.what, &complaint);
+  AddLines("why", advice.why, &complaint);
+  AddLines("state", advice.state, &complaint);
+  AddLines("do", advice.fix, &complaint);
+  complaint.has_page_advice = !advice.fix.empty() && AttachedAdvice(status).fix.empty();
   return complaint;
 }
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 
 namespace sotto::cli {
 

@@ -41,21 +41,20 @@ bool IsClosed(const std::string& path) {
 }
 
 absl::Status MayNotRead(const std::string& path, std::string_view code) {
-  return WithLine(
-      WithLine(CodedError(absl::StatusCode::kPermissionDenied, code,
-                          "permission denied for the configuration file " + path +
-                              ", which sets the path of sottod's socket"),
-               "why", "The file or one of its parent directories is not readable by this user."),
-      "do", "Run the command with sudo, or pass the socket with --target unix:PATH.");
+  return WithAdvice(
+      CodedError(absl::StatusCode::kPermissionDenied, code,
+                 "permission denied for the configuration file " + path +
+                     ", which sets the path of sottod's socket"),
+      {.why = "The file or one of its parent directories is not readable by this user.",
+       .fix = "Run the command with sudo, or pass the socket with --target unix:PATH."});
 }
 
 absl::Status NotJoinedYet(const std::string& path) {
   const absl::Status status = CodedError(absl::StatusCode::kFailedPrecondition,
                                          codes::kConfigInvalid, path + ": no such file");
-  return WithLine(
-      WithLine(status, "why",
-               "`sotto run` writes this file after it has joined or created a cluster."),
-      "do", "Read the log of `sotto run`. It says what the node is waiting for.");
+  return WithAdvice(
+      status, {.why = "`sotto run` writes this file after it has joined or created a cluster.",
+               .fix = "Read the log of `sotto run`. It says what the node is waiting for."});
 }
 
 // Whether an error leaves admin.socket in doubt. sottod may have got a missing setting from its own
@@ -219,9 +218,9 @@ absl::StatusOr<std::string> Context::SocketPath() const {
   std::string path = flags_.target;
   if (path.rfind("unix:", 0) == 0) path.erase(0, 5);
   if (!flags_.target.empty() && path.find('/') == std::string::npos) {
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kTargetInvalid,
-                               "\"" + flags_.target + "\" is not the path of a Unix socket"),
-                    "do", "sotto --target unix:/run/sotto/admin.sock status");
+    return WithAdvice(CodedError(absl::StatusCode::kInvalidArgument, codes::kTargetInvalid,
+                                 "\"" + flags_.target + "\" is not the path of a Unix socket"),
+                      {.fix = "sotto --target unix:/run/sotto/admin.sock status"});
   }
   if (path.empty()) {
     SOTTO_ASSIGN_OR_RETURN(path, SocketOfConfig(flags_.config));

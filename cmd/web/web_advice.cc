@@ -42,14 +42,14 @@ constexpr Advice kAdvice[] = {
 std::string WebErrorText(const absl::Status& status) {
   const std::string code = ErrorCode(status);
   std::string text = absl::StrCat("error ", code, ": ", status.message(), "\n");
-  auto [why, fix] = FindAdvice(code);
-  if (fix.empty() || (code == codes::kWebConfigInvalid && HasOwnAdvice(status))) return text;
+  ErrorAdvice shown = FindAdvice(code);
+  if (shown.fix.empty() || (code == codes::kWebConfigInvalid && HasOwnAdvice(status))) return text;
   for (const Advice& advice : kAdvice) {
     if (advice.code != code) continue;
-    if (!advice.why.empty()) why = advice.why;
-    fix = advice.fix;
+    if (!advice.why.empty()) shown.why = advice.why;
+    shown.fix = advice.fix;
   }
-  return absl::StrCat(text, "  why     ", why, "\n  do      ", fix, "\n");
+  return absl::StrCat(text, "  why     ", shown.why, "\n  do      ", shown.fix, "\n");
 }
 
 }  // namespace sotto

@@ -2,27 +2,16 @@
 
 #include <unistd.h>
 
-#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/findings/setup_advice.h"
 #include "gossip/agent/settings.h"
-#include "gossip/base/error_details.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/service_user.h"
 #include "sotto/coded_error.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
-namespace {
-
-constexpr char kRealFixPayload[] = "sotto/fix";
-
-CodeAdvice GeneralAdvice(const absl::Status& error, const RealValues& values) {
-  if (HasOwnAdvice(error)) return {};
-  return FindAdvice(ErrorCode(error), *values.setup, values.placeholders);
-}
-
-}  // namespace
 
 RealValues RealValuesOf(const Config& config, bool is_embedded) {
   RealValues real;
@@ -45,17 +34,15 @@ RealValues RealValuesOf(const Config& config, bool is_embedded) {
 std::string AdviceText(const absl::Status& error, const RealValues& values) {
   const std::string code = ErrorCode(error);
   std::string text = absl::StrCat("error", code.empty() ? "" : " ", code, ": ", error.message());
-  const CodeAdvice advice = GeneralAdvice(error, values);
-  if (advice.fix.empty()) return text;
-  const auto stored = error.GetPayload(kRealFixPayload);
-  return absl::StrCat(text, "\n  why     ", advice.why, "\n  do      ",
-                      stored ? std::string(*stored) : advice.fix);
+  const ErrorAdvice advice = AdviceFor(error, *values.setup, values.placeholders);
+  if (!advice.why.empty()) absl::StrAppend(&text, "\n  why     ", advice.why);
+  if (!advice.fix.empty()) absl::StrAppend(&text, "\n  do      ", advice.fix);
+  return text;
 }
 
-absl::Status WithRealValues(absl::Status error, const RealValues& values) {
-  const std::string fix = GeneralAdvice(error, values).fix;
-  if (!fix.empty()) error.SetPayload(kRealFixPayload, absl::Cord(fix));
-  return error;
+absl::Status WithRealValues(const absl::Status& error, const RealValues& values) {
+  if (!AttachedAdvice(error).fix.empty()) return error;
+  return WithAdvice(error, {.fix = AdviceFor(error, *values.setup, values.placeholders).fix});
 }
 
 }  // namespace sotto

@@ -19,10 +19,10 @@ struct RealValues {
 };
 RealValues RealValuesOf(const Config& config, bool is_embedded = false);
 
-// The error's code and message, and then the cause and the fix from its page.
+// The error's code and message, and then its cause and its remedy.
 std::string AdviceText(const absl::Status& error, const RealValues& values = {});
 // Stores the fix for this node in the error, for an AdviceText that has no values.
-absl::Status WithRealValues(absl::Status error, const RealValues& values);
+absl::Status WithRealValues(const absl::Status& error, const RealValues& values);
 
 }  // namespace sotto
 

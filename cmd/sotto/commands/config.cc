@@ -140,7 +140,7 @@ int ShowSettings(Context& context, const ConfigFlags& flags) {
   view.fields[3].wide = true;
   const int exit = PrintList(context, LocalEnvelope("sotto.settings/1", rows), view);
   if (loaded.ok()) return exit;
-  return context.Fail(WithLine(loaded.status(), "do", "sotto config check"));
+  return context.Fail(WithAdvice(loaded.status(), {.fix = "sotto config check"}));
 }
 
 int ShowReference(Context& context) {

@@ -74,24 +74,23 @@ absl::StatusOr<Config> LoadSettings(const Context& context) {
   sources.path = context.ConfigPath();
   sources.env = SottoEnvironment();
   if (!context.HasReplicaVariables() && IsUnreadable(sources.path)) {
-    return WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kConfigInvalid,
-                               "permission denied for the configuration file " + sources.path),
-                    "do", kUnreadableFix);
+    return WithAdvice(CodedError(absl::StatusCode::kPermissionDenied, codes::kConfigInvalid,
+                                 "permission denied for the configuration file " + sources.path),
+                      {.fix = kUnreadableFix});
   }
   // Like sottod, this accepts a node whose settings are all in the environment.
   const bool needs_file = !context.flags().config.empty() || sources.env.empty();
   if (!needs_file) sources.path.clear();
   if (needs_file && !FileExists(sources.path)) {
-    return WithLine(
-        CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
-                   "no configuration file exists at " + sources.path),
-        "do",
-        "Pass the file with --config FILE, or set up this host with `sotto init` or `sotto join`.");
+    return WithAdvice(CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
+                                 "no configuration file exists at " + sources.path),
+                      {.fix = "Pass the file with --config FILE, or set up this host with `sotto "
+                              "init` or `sotto join`."});
   }
   ConfigResult result = LoadConfig(sources);
   // Most commands need no database. The others refuse a store.url that is still "env:NAME".
   std::erase_if(result.findings, IsMissingVariable);
-  if (!result.ok()) return WithLine(result.status(), "do", "sotto config check");
+  if (!result.ok()) return WithAdvice(result.status(), {.fix = "sotto config check"});
   return std::move(result.config);
 }
 

@@ -13,7 +13,7 @@
 #include "cmd/sotto/complaint.h"
 #include "gossip/agent/enroll/group_tokens.h"
 #include "gossip/base/bytes.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/address.h"
 #include "gossip/server/config/config.h"
@@ -93,9 +93,8 @@ void HideSecretVariables() {
 }
 
 absl::Status UsageError(const std::string& message, const std::string& fix) {
-  return WithLine(
-      WithLine(UsageStatus(message), "why", "An option or its variable is missing or unsuitable."),
-      "do", fix);
+  return WithAdvice(UsageStatus(message),
+                    {.why = "An option or its variable is missing or unsuitable.", .fix = fix});
 }
 
 void AddAccessOptions(Verb& verb, AccessFlags* flags, const std::string& issuers_help) {

@@ -22,7 +22,7 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/enroll/bootstrap.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/automatic_bind.h"
@@ -111,11 +111,12 @@ absl::StatusOr<InviteToken> TokenToJoinWith(Context& context, const RunFlags& fl
 absl::Status WithSecretAdvice(const absl::Status& status) {
   const std::string code = ErrorCode(status);
   if (code == codes::kTokenEnded) {
-    return WithLine(
-        WithLine(status, "why",
-                 "The join secret was revoked, by `sotto invite --revoke`, `--revoke-all` or "
-                 "`sotto evict`."),
-        "do", "Give a new join secret to the issuers and restart them. Then give it to this node.");
+    return WithAdvice(
+        status,
+        {.why = "The join secret was revoked, by `sotto invite --revoke`, `--revoke-all` or "
+                "`sotto evict`.",
+         .fix =
+             "Give a new join secret to the issuers and restart them. Then give it to this node."});
   }
   if (code != codes::kJoinUnreachable) return status;
   // An issuer closes the connection without a reason if it does not know the secret.
@@ -123,10 +124,10 @@ absl::Status WithSecretAdvice(const absl::Status& status) {
       CodedError(status.code(), code,
                  std::string(status.message()) +
                      ". If an issuer is running there, check that it has the same join secret");
-  return WithLine(WithLine(unreachable, "why",
-                           "The issuers are down, unreachable, or have another join secret."),
-                  "do",
-                  "Compare the secret with the issuers' secret. Check --issuers and the firewall.");
+  return WithAdvice(
+      unreachable,
+      {.why = "The issuers are down, unreachable, or have another join secret.",
+       .fix = "Compare the secret with the issuers' secret. Check --issuers and the firewall."});
 }
 
 // An invalid name must fail before this node can be chosen as the founder.
@@ -195,7 +196,7 @@ absl::Status AwaitOtherIssuersEmpty(Context& context, const std::string& cluster
     absl::Status status = CheckOtherIssuersEmpty(access.tokens.front(), access.issuers, cluster);
     if (status.ok()) return status;
     if (!absl::IsUnavailable(status)) {
-      return WithLine(status, "do", "Delete " + place.folder + " and start the node again.");
+      return WithAdvice(status, {.fix = "Delete " + place.folder + " and start the node again."});
     }
     SOTTO_ASSIGN_OR_RETURN(const std::chrono::milliseconds pause, retries.Failed(status));
     std::this_thread::sleep_for(pause);

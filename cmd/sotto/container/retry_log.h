@@ -11,7 +11,7 @@
 #include "absl/status/status.h"
 #include "cmd/sotto/context.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 #include "sotto/coded_error.h"
 
 namespace sotto::cli {
@@ -27,9 +27,8 @@ class RetryLog {
     const std::string code = ErrorCode(failure), message(failure.message());
     const double timeout_s = context_.flags().timeout_s;
     if (timeout_s > 0 && std::chrono::duration<double>(now - start_).count() >= timeout_s) {
-      absl::Status late = CodedError(absl::StatusCode::kDeadlineExceeded, code, message);
-      for (const auto& [label, text] : LinesOf(failure)) late = WithLine(late, label, text);
-      return late;
+      return WithAdvice(CodedError(absl::StatusCode::kDeadlineExceeded, code, message),
+                        AttachedAdvice(failure));
     }
     if (code != last_code_ || now - last_printed_ >= kRepeatAfter) {
       context_.Note(Escape("Waiting: " + message + ". See `sotto explain " + code + "`."));

@@ -34,7 +34,7 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/agent/groups/member_rule_option.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/subprocess.h"
 #include "gossip/server/config/config.h"
@@ -110,9 +110,9 @@ void CloseNodeDirectory(const std::string& directory) {
 }
 
 absl::Status DirectoryInUse(const std::string& directory) {
-  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
-                             "another process is running the node in " + directory),
-                  "do", "Stop that process, or give each node its own volume.");
+  return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
+                               "another process is running the node in " + directory),
+                    {.fix = "Stop that process, or give each node its own volume."});
 }
 
 absl::Status LockFileUnusable(const std::string& path, uid_t owner, int error) {
@@ -120,10 +120,11 @@ absl::Status LockFileUnusable(const std::string& path, uid_t owner, int error) {
       absl::StatusCode::kPermissionDenied, codes::kFolderUnwritable,
       "user " + std::to_string(geteuid()) + " cannot open " + path + ", which belongs to user " +
           std::to_string(owner) + ": " + std::strerror(error));
-  return WithLine(
-      WithLine(status, "why", "`sotto run` was probably started as another user."), "do",
-      "Run the command as the directory's owner. If the node is stopped, you can delete " + path +
-          ".");
+  return WithAdvice(
+      status,
+      {.why = "`sotto run` was probably started as another user.",
+       .fix = "Run the command as the directory's owner. If the node is stopped, you can delete " +
+              path + "."});
 }
 
 absl::StatusOr<Descriptor> LockNodeDirectory(const std::string& directory) {
@@ -140,9 +141,9 @@ absl::StatusOr<Descriptor> LockNodeDirectory(const std::string& directory) {
                       "cannot write to " + directory + ": " + std::strerror(error));
   }
   if (!made.ok()) {
-    return WithLine(made, "do",
-                    "Mount a volume at " + FolderOf(directory) + " that user " +
-                        std::to_string(geteuid()) + " can write to, or use --dir DIR.");
+    return WithAdvice(made,
+                      {.fix = "Mount a volume at " + FolderOf(directory) + " that user " +
+                              std::to_string(geteuid()) + " can write to, or use --dir DIR."});
   }
   if (flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     return DirectoryInUse(directory);
@@ -178,9 +179,9 @@ absl::StatusOr<std::vector<std::string>> DaemonCommand(const ConfiguredHost& hos
                                                        const ClusterAccess& access) {
   std::string program;
   if (!FindSottod(&program).ok()) {
-    return WithLine(
-        CodedError(absl::StatusCode::kNotFound, codes::kStartFailed, "cannot find sottod"), "do",
-        "Install sottod in the same directory as sotto.");
+    return WithAdvice(
+        CodedError(absl::StatusCode::kNotFound, codes::kStartFailed, "cannot find sottod"),
+        {.fix = "Install sottod in the same directory as sotto."});
   }
   SOTTO_ASSIGN_OR_RETURN(const FirstConfig given, SettingsOf(flags.host, host.place));
   std::vector<std::string> words{program, "--config", host.place.config};

@@ -184,9 +184,9 @@ absl::Status WriteBackup(const std::string& path, const std::string& bytes) {
   if (is_file && (info.st_size == 0 || start == kArchiveMagic)) {
     return AtomicWrite(path, bytes, 0600);
   }
-  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
-                             path + " exists and is not a sotto backup, so it was not replaced"),
-                  "do", "Choose another file name.");
+  return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
+                               path + " exists and is not a sotto backup, so it was not replaced"),
+                    {.fix = "Choose another file name."});
 }
 
 std::vector<std::string> NotIncluded(const Config& config) {
@@ -244,9 +244,10 @@ absl::StatusOr<int> Backup(Context& context, const BackupFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, DefaultPlace(context, flags.dir));
   if (!FileExists(place.config) && !context.HasReplicaVariables() &&
       (!place.is_service || SottoEnvironment().empty())) {
-    return WithLine(CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
-                               "there is no node to back up: " + place.config + " does not exist"),
-                    "do", "Select the node with --dir DIR or --config FILE.");
+    return WithAdvice(
+        CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
+                   "there is no node to back up: " + place.config + " does not exist"),
+        {.fix = "Select the node with --dir DIR or --config FILE."});
   }
   SOTTO_ASSIGN_OR_RETURN(const LocalNode node, LoadNode(place));
   if (!PolicyOf(node.loaded.config).keeps_state) {

@@ -43,8 +43,8 @@ absl::StatusOr<ConfigResult> Load(const HostPlace& place, const std::vector<std:
   for (const std::string& text : sets) SOTTO_RETURN_IF_ERROR(ParseOverride(text, &sources));
   ConfigResult loaded = LoadConfig(sources);
   if (loaded.ok()) return loaded;
-  return WithLine(loaded.status(), "do",
-                  "sotto --config " + ShellQuote(place.config) + " config check");
+  return WithAdvice(loaded.status(),
+                    {.fix = "sotto --config " + ShellQuote(place.config) + " config check"});
 }
 
 }  // namespace
@@ -146,7 +146,7 @@ absl::Status SystemError(std::string_view code, const std::string& action) {
   const absl::Status status =
       CodedError(is_denied ? absl::StatusCode::kPermissionDenied : absl::StatusCode::kUnknown, code,
                  "cannot " + action + ": " + std::strerror(error));
-  return is_denied && geteuid() != 0 ? WithLine(status, "do", "Run the command with sudo.")
+  return is_denied && geteuid() != 0 ? WithAdvice(status, {.fix = "Run the command with sudo."})
                                      : status;
 }
 

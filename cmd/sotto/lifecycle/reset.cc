@@ -51,9 +51,9 @@ absl::StatusOr<Host> FindHost(const Context& context, const std::string& dir) {
   if (FileExists(host.place.config)) {
     const absl::StatusOr<LocalNode> node = LoadNode(host.place);
     if (absl::IsFailedPrecondition(node.status())) {
-      return WithLine(node.status(), "do",
-                      "Or move " + host.place.config +
-                          " away. Without it, `sotto reset` clears the default locations.");
+      return WithAdvice(node.status(),
+                        {.fix = "Or move " + host.place.config +
+                                " away. Without it, `sotto reset` clears the default locations."});
     }
     SOTTO_RETURN_IF_ERROR(node.status());
     host.config = node->loaded.config;
@@ -113,11 +113,12 @@ absl::Status LastIssuerNeedsConsent() {
   absl::Status status =
       CodedError(absl::StatusCode::kFailedPrecondition, codes::kConfirmationNeeded,
                  "this node has the last CA key, and other members are alive; nothing was changed");
-  status = WithLine(status, "why",
-                    "`sotto run` writes no recovery file. Without the CA key, no host can join or "
-                    "be evicted, and no certificate is renewed.");
-  status = WithLine(status, "do", "First make another member an issuer with `sotto issuer add`.");
-  return WithLine(status, "do", "To continue anyway, add --yes-last-issuer.");
+  return WithAdvice(
+      status,
+      {.why = "`sotto run` writes no recovery file. Without the CA key, no host can join or "
+              "be evicted, and no certificate is renewed.",
+       .fix = "First make another member an issuer with `sotto issuer add`.\n"
+              "To continue anyway, add --yes-last-issuer."});
 }
 
 std::string IssuerWarning(const Host& host, CaLoss loss) {
@@ -171,19 +172,20 @@ absl::StatusOr<api::Left> StopNode(const Host& host) {
   const std::string& unit = host.place.unit;
   if (!unit.empty() && RunProgram({"systemctl", "disable", "--quiet", unit}) != 0 &&
       RunProgram({"systemctl", "is-enabled", "--quiet", unit}) == 0) {
-    return WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kStateInUse,
-                               "cannot disable the service " + unit + ", and nothing was changed"),
-                    "do", "Run the command with sudo.");
+    return WithAdvice(
+        CodedError(absl::StatusCode::kPermissionDenied, codes::kStateInUse,
+                   "cannot disable the service " + unit + ", and nothing was changed"),
+        {.fix = "Run the command with sudo."});
   }
   const Config::Node& node = host.config.node;
   const api::Left left = AnnounceDeparture(host);
   HostDaemon daemon = host.daemon;
   if (daemon.unit.empty()) daemon.unit = unit;
   if (!StopDaemon(host.config, daemon).ok()) {
-    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
-                               "cannot stop the sottod that uses " + node.state_dir +
-                                   ", so the reset is incomplete"),
-                    "do", "Stop sottod, then run the same command again.");
+    return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
+                                 "cannot stop the sottod that uses " + node.state_dir +
+                                     ", so the reset is incomplete"),
+                      {.fix = "Stop sottod, then run the same command again."});
   }
   if (!unit.empty()) RunProgram({"systemctl", "reset-failed", unit}, "/dev/null");
   return left;

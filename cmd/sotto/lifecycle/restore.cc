@@ -98,10 +98,9 @@ absl::Status CheckVacant(const HostPlace& place, const RestorePlan& plan) {
   if (found == paths.end()) return absl::OkStatus();
   const absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                                          *found + " already exists, and nothing was changed");
-  return WithLine(WithLine(status, "why", "A restore does not overwrite the files of a node."),
-                  "do",
-                  "Remove that node with `" + ResetCommand(place) +
-                      "`, or restore to another directory with --dir DIR.");
+  return WithAdvice(status, {.why = "A restore does not overwrite the files of a node.",
+                             .fix = "Remove that node with `" + ResetCommand(place) +
+                                    "`, or restore to another directory with --dir DIR."});
 }
 
 absl::StatusOr<RestorePlan> Prepare(Context& context, const RestoreFlags& flags,
@@ -168,7 +167,7 @@ absl::Status WriteFiles(const RestorePlan& plan, const HostPlace& place) {
       rmdir((authority + "/").append(name).c_str());
     }
     rmdir(authority.c_str());
-    return WithLine(status, "state", "Nothing was restored.");
+    return WithAdvice(status, {.state = "Nothing was restored."});
   }
   return absl::OkStatus();
 }
@@ -184,7 +183,7 @@ absl::Status Start(Context& context, const RestoreFlags& flags, HostPlace place)
     }
     const absl::Status status =
         CodedError(absl::StatusCode::kFailedPrecondition, finding.code, finding.message);
-    return finding.fix.empty() ? status : WithLine(status, "do", finding.fix);
+    return WithAdvice(status, {.fix = finding.fix});
   }
   if (flags.no_start) return absl::OkStatus();
   if (!place.unit.empty() && RunProgram({"systemctl", "enable", "--quiet", place.unit}) != 0) {

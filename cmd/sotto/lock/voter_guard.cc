@@ -52,23 +52,24 @@ absl::Status AskToStopLocks(Context& context, const VoterSurvey& survey) {
                         ". Continue?")) {
       return absl::OkStatus();
     }
-    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotConfirmed,
-                               "cancelled; nothing was changed"),
-                    "do", "sotto lock voters");
+    return WithAdvice(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotConfirmed,
+                                 "cancelled; nothing was changed"),
+                      {.fix = "sotto lock voters"});
   }
   absl::Status status = CodedError(absl::StatusCode::kFailedPrecondition,
                                    codes::kConfirmationNeeded, problem + "; nothing was changed");
-  status = WithLine(status, "why", "Every lock and virtual IP address needs that majority.");
-  status = WithLine(status, "state", absl::StrJoin(survey.states, ", ", absl::PairFormatter(": ")));
-  if (!survey.held.empty()) {
-    status = WithLine(status, "state", "Held locks: " + NameList(survey.held) + ".");
-  } else if (survey.is_awaited) {
-    status = WithLine(status, "state", "A host is waiting for a lock.");
-  }
   status =
-      WithLine(status, "do",
-               "First repair the other voters, or name new ones with `sotto lock voters set`.");
-  return WithLine(status, "do", "To continue anyway, add --yes-stop-locks.");
+      WithAdvice(status, {.why = "Every lock and virtual IP address needs that majority.",
+                          .state = absl::StrJoin(survey.states, ", ", absl::PairFormatter(": "))});
+  if (!survey.held.empty()) {
+    status = WithAdvice(status, {.state = "Held locks: " + NameList(survey.held) + "."});
+  } else if (survey.is_awaited) {
+    status = WithAdvice(status, {.state = "A host is waiting for a lock."});
+  }
+  return WithAdvice(
+      status,
+      {.fix = "First repair the other voters, or name new ones with `sotto lock voters set`.\n"
+              "To continue anyway, add --yes-stop-locks."});
 }
 
 }  // namespace

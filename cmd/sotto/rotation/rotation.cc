@@ -37,10 +37,10 @@ absl::Status CheckNames(const KeyStatus& status, const std::string& flag,
   for (const KeyHolder& member : status.members) names.push_back(member.name);
   for (const std::string& name : skip) {
     if (absl::c_linear_search(names, name)) continue;
-    return WithLine(CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
-                               flag + " names \"" + name + "\", but there is no such member" +
-                                   DidYouMean(Nearest(name, names))),
-                    "state", "nothing was changed");
+    return WithAdvice(CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
+                                 flag + " names \"" + name + "\", but there is no such member" +
+                                     DidYouMean(Nearest(name, names))),
+                      {.state = "nothing was changed"});
   }
   return absl::OkStatus();
 }

@@ -180,7 +180,10 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer,
                      ", and a token has no password. Set store.password_file and "
                      "start again with the same token"));
   }
-  return CheckInstallable(config, offer);
+  const absl::Status fits = CheckInstallable(config, offer);
+  if (ErrorCode(fits) != codes::kJoinSettingsDiffer) return fits;
+  // The attached remedy is written for the CLI.
+  return CodedError(fits.code(), codes::kJoinSettingsDiffer, std::string(fits.message()));
 }
 
 // Whether a node has run in the state directory. It may have been sottod. A damaged file counts,

@@ -26,8 +26,8 @@
 #include "gossip/agent/settings.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/error_details.h"
-#include "gossip/base/error_lines.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/certificate.h"
@@ -264,8 +264,8 @@ bool HasValidCertificate(const AgentConfig& config, const Joined* offer) {
 
 absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bool accept_new_ca) {
   const auto refuse = [](std::string_view code, const std::string& message) {
-    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, code, message), "state",
-                    "Nothing was changed on this host.");
+    return WithAdvice(CodedError(absl::StatusCode::kFailedPrecondition, code, message),
+                      {.state = "Nothing was changed on this host."});
   };
   if (offer.cluster != config.node.cluster) {
     return refuse(codes::kJoinOtherCluster,

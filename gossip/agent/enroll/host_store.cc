@@ -12,7 +12,7 @@
 #include "gossip/agent/keys/keyring/key_cache.h"
 #include "gossip/agent/settings.h"
 #include "gossip/base/clock.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 #include "store/cluster_key.h"
@@ -32,9 +32,9 @@ namespace sotto {
 namespace {
 
 absl::Status SettingsDiffer(const std::string& message, const std::string& fix) {
-  return WithLine(
-      CodedError(absl::StatusCode::kFailedPrecondition, codes::kJoinSettingsDiffer, message), "do",
-      fix + ", then run the same command again.");
+  return WithAdvice(
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kJoinSettingsDiffer, message),
+      {.fix = fix + ", then run the same command again."});
 }
 
 absl::StatusOr<KekRingRef> OwnKeks(const AgentConfig& config) {
@@ -166,10 +166,10 @@ absl::Status CheckClusterUsesStore(const AgentConfig& config, const Joined& offe
       HasKeyRow(database, offer.cluster) && IsNotAllowed(CheckMayCreateTables(*database))) {
     return absl::OkStatus();
   }
-  return WithLine(
+  return WithAdvice(
       SettingsDiffer("no member of cluster " + offer.cluster + " uses " + database->display_url(),
                      "Name the members' database in --store"),
-      "why", "A join does not move the cluster's key to another database.");
+      {.why = "A join does not move the cluster's key to another database."});
 }
 
 absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {

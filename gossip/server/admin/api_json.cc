@@ -447,7 +447,10 @@ std::string ProblemJson(int http_status, const absl::Status& status, const RealV
                    .detail = Shorten(std::string(status.message())),
                    .detail_has_fix = HasOwnAdvice(status)};
   if (const CodeInfo* info = FindCode(code)) out.title = info->what;
-  if (!out.detail_has_fix) out.fix = FindAdvice(code, *values.setup, values.placeholders).fix;
+  // An error without a code gets the advice for INTERNAL.
+  const absl::Status coded =
+      ErrorCode(status).empty() ? CodedError(status.code(), code, "") : status;
+  out.fix = AdviceFor(coded, *values.setup, values.placeholders).fix;
   return api::JsonLine(api::ToJson(out));
 }
 

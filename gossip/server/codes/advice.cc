@@ -3,7 +3,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "gossip/agent/findings/setup_advice.h"
+#include "gossip/base/error_details.h"
 #include "gossip/server/codes/codes.h"
+#include "sotto/coded_error.h"
 
 namespace sotto {
 namespace {
@@ -24,12 +26,21 @@ std::string FillPlaceholders(std::string_view pattern, const Placeholders& value
 
 }  // namespace
 
-CodeAdvice FindAdvice(std::string_view code, int setup, const Placeholders& values) {
+ErrorAdvice FindAdvice(std::string_view code, int setup, const Placeholders& values) {
   const CodeInfo* page = FindCode(code);
   if (page == nullptr) return {};
   const SetupAdvice* variant = FindSetupAdvice(page->code, setup);
   return {.why = std::string(page->why),
           .fix = FillPlaceholders(variant != nullptr ? variant->fix : page->fix_pattern, values)};
+}
+
+ErrorAdvice AdviceFor(const absl::Status& error, int setup, const Placeholders& values) {
+  ErrorAdvice advice = AttachedAdvice(error);
+  if (HasOwnAdvice(error)) return advice;
+  const ErrorAdvice general = FindAdvice(ErrorCode(error), setup, values);
+  if (advice.why.empty()) advice.why = general.why;
+  if (advice.fix.empty()) advice.fix = general.fix;
+  return advice;
 }
 
 std::vector<std::string> FixesBySetup(std::string_view code) {

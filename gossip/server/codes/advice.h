@@ -10,6 +10,9 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/status/status.h"
+#include "gossip/base/error_advice.h"
+
 namespace sotto {
 
 // A fix writes each of these as its name in braces, such as {state_dir}. The defaults are the
@@ -25,13 +28,12 @@ struct Placeholders {
   std::string contact;          // a host and a port, as nc takes them; empty: "HOST {port}"
 };
 
-struct CodeAdvice {
-  std::string why;
-  std::string fix;
-};
+// The general `why` and `fix` of a code. Both are empty if it is unknown. `setup` has bits of
+// NodeSetup.
+ErrorAdvice FindAdvice(std::string_view code, int setup = 0, const Placeholders& values = {});
 
-// `setup` has bits of NodeSetup. Both texts are empty for an unknown code.
-CodeAdvice FindAdvice(std::string_view code, int setup = 0, const Placeholders& values = {});
+// The error's own advice, completed with that of its code. An AdvisedError is not completed.
+ErrorAdvice AdviceFor(const absl::Status& error, int setup = 0, const Placeholders& values = {});
 
 // The fixes for special setups, each with its condition: "For a replica or an embedded node: ...".
 std::vector<std::string> FixesBySetup(std::string_view code);

@@ -16,8 +16,11 @@
 #include "gossip/agent/diagnostics/member_health.h"
 #include "gossip/agent/findings/setup_advice.h"
 #include "gossip/agent/settings.h"
+#include "gossip/base/error_advice.h"
+#include "gossip/base/error_details.h"
 #include "gossip/server/codes/advice.h"
 #include "gossip/server/codes/codes.h"
+#include "sotto/coded_error.h"
 #include "tests/support/test_pki.h"
 
 namespace sotto {
@@ -124,6 +127,26 @@ TEST(PlaceholderTest, AValueIsCopiedAsItIs) {
 TEST(PlaceholderTest, TheExamplesAreTheDefaults) {
   EXPECT_EQ(Placeholders().port, kDefaultPort);
   EXPECT_THAT(FindAdvice("DIAL_FAILED").fix, HasSubstr("`nc -vz HOST 7950`"));
+}
+
+TEST(ErrorAdviceTest, ThePageCompletesAnErrorsOwnAdvice) {
+  const absl::Status plain = CodedError(absl::StatusCode::kUnavailable, "DIAL_FAILED", "refused");
+  const absl::Status error = WithContext(WithAdvice(plain, {.fix = "Start gw-2."}), "gw-2");
+  EXPECT_EQ(AdviceText(WithRealValues(error, {})), "error DIAL_FAILED: gw-2: refused\n  why     " +
+                                                       FindAdvice("DIAL_FAILED").why +
+                                                       "\n  do      Start gw-2.");
+  EXPECT_EQ(AdviceFor(WithAdvice(plain, {.why = "It is down."})).fix,
+            FindAdvice("DIAL_FAILED").fix);
+  EXPECT_EQ(AdviceText(AdvisedError(plain.code(), "DIAL_FAILED", "start gw-2")),
+            "error DIAL_FAILED: start gw-2");
+}
+
+// A path from the user can contain both.
+TEST(ErrorAdviceTest, AFieldKeepsTabsAndLineBreaks) {
+  absl::Status error = WithAdvice(absl::UnknownError("failed"), {.why = "a\nb\tc", .fix = "d"});
+  error = WithAdvice(error, {.fix = "e"});
+  EXPECT_EQ(AdviceFor(error).why, "a\nb\tc");
+  EXPECT_EQ(AdviceFor(error).fix, "d\ne");
 }
 
 TEST(SetupAdviceTest, NoAdviceNamesWhatTheSetupRefuses) {

@@ -146,8 +146,8 @@ absl::StatusOr<RecoveryFile> WriteRecovery(const Context& context, api::CaRecove
   const absl::StatusOr<SecretBytes> there =
       ReadSecretFile(file.path, {.also_owner = FolderOwner(FolderOf(file.path))});
   if (there.ok() && std::ranges::equal(text, there->view())) return file;
-  return WithLine(WithContext(written, "the recovery file"), "do",
-                  "name a new file in a writable directory with --recovery FILE");
+  return WithAdvice(WithContext(written, "the recovery file"),
+                    {.fix = "name a new file in a writable directory with --recovery FILE"});
 }
 
 absl::StatusOr<RecoveryFile> ExportRecovery(const Context& context, const ApiClient& client,
@@ -185,9 +185,9 @@ absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
   const api::CaStatus& data = status.data;
   api::RotateCaRequest order{.lock_out = flags.lock_out};
   if (flags.compromised && data.phase == "rejoining" && !flags.restart) {
-    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
-                               "this host has already replaced the CA, and hosts are rejoining"),
-                    "do", "see sotto ca status. If the new CA was stolen too, add --restart");
+    return WithAdvice(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
+                                 "this host has already replaced the CA, and hosts are rejoining"),
+                      {.fix = "see sotto ca status. If the new CA was stolen too, add --restart"});
   }
   const bool is_open = data.phase == "rotating" || data.phase == "retiring";
   if (flags.compromised ? data.phase == "resetting" : is_open && !flags.restart) {
@@ -233,8 +233,9 @@ absl::StatusOr<api::Response<api::CaStatus>> WatchCa(Context& context, const Api
   while (true) {
     auto envelope = client.Call(api::kGetCa);
     if (!envelope.ok()) {
-      return WithLine(envelope.status(), "state",
-                      "the daemon continues the rotation when it runs; see sotto ca status");
+      return WithAdvice(
+          envelope.status(),
+          {.state = "the daemon continues the rotation when it runs; see sotto ca status"});
     }
     const api::CaStatus& data = envelope->data;
     for (const api::CaHost& host : data.hosts) {
@@ -340,7 +341,7 @@ absl::StatusOr<int> RunRotate(Context& context, const CaFlags& flags) {
   if (!IsFinished(data)) return context.Fail(Unfinished(data));
   if (file->path.empty() && (!file->fingerprint.empty() || !flags.recovery.empty())) {
     file = ExportRecovery(context, client, flags.recovery);
-    if (!file.ok()) return WithLine(file.status(), "state", "the CA was replaced");
+    if (!file.ok()) return WithAdvice(file.status(), {.state = "the CA was replaced"});
   }
   const int exit = PrintFinished(context, envelope, flags, *file);
   if (flags.compromised) WarnOfLeftKey(context, client);

@@ -33,9 +33,9 @@ namespace json = boost::json;
 
 absl::Status MustNotExist(const std::string& path) {
   if (!FileExists(path)) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
-                             path + " already exists; nothing was changed"),
-                  "do", "to create another CA, choose another directory with --dir PATH");
+  return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
+                               path + " already exists; nothing was changed"),
+                    {.fix = "to create another CA, choose another directory with --dir PATH"});
 }
 
 absl::Status CreateCa(const CertsFlags& flags) {
@@ -108,15 +108,17 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
   }
   const auto certificate = ReadPemFile(stem + ".crt");
   if (!certificate.ok() && pair.certificate_pem.empty()) {
-    return WithLine(
-        WithLine(certificate.status(), "do", "give the directory of your CA with --dir PATH"), "do",
-        "for a new cluster: sotto certs ca create --cluster NAME --dir " + ShellQuote(dir));
+    return WithAdvice(certificate.status(),
+                      {.fix = "give the directory of your CA with --dir PATH\n"
+                              "for a new cluster: sotto certs ca create --cluster NAME --dir " +
+                              ShellQuote(dir)});
   }
   if (!key.ok()) {
     if (ErrorCode(key.status()) != codes::kFileMissing) return key.status();
-    return WithLine(
-        key.status(), "do",
-        "run this on the host that has the CA key, and give its directory with --dir PATH");
+    return WithAdvice(
+        key.status(),
+        {.fix =
+             "run this on the host that has the CA key, and give its directory with --dir PATH"});
   }
   if (pair.certificate_pem.empty()) pair.certificate_pem = *certificate;
   SOTTO_ASSIGN_OR_RETURN(authority->certificate, Certificate::FromPem(pair.certificate_pem));
@@ -127,10 +129,10 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
 absl::StatusOr<std::vector<std::string>> CertificateFiles(const std::string& dir) {
   const DirPtr folder(opendir(dir.c_str()));
   if (folder == nullptr) {
-    return WithLine(
+    return WithAdvice(
         CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                    "the directory " + dir + " does not exist, or this user cannot read it"),
-        "do", "sotto certs ls --dir PATH");
+        {.fix = "sotto certs ls --dir PATH"});
   }
   return FilesWithPrefix(folder.get(), dir, "");
 }

@@ -34,16 +34,15 @@ absl::Status MustBeFree(const CertsFlags& flags, const std::string& name) {
     if (!FileExists(stem + end)) continue;
     // The authority's own files are named as a node's of that name would be.
     if (name == "ca") {
-      return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
-                                 stem + end + " belongs to the CA; nothing was changed"),
-                      "do", "give the node another name");
+      return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
+                                   stem + end + " belongs to the CA; nothing was changed"),
+                        {.fix = "give the node another name"});
     }
     if (flags.renew) continue;
-    return WithLine(
-        CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
-                   stem + end + " already exists; nothing was changed"),
-        "do",
-        "to replace it: sotto certs issue " + name + " --renew --dir " + ShellQuote(flags.dir));
+    return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
+                                 stem + end + " already exists; nothing was changed"),
+                      {.fix = "to replace it: sotto certs issue " + name + " --renew --dir " +
+                              ShellQuote(flags.dir)});
   }
   return absl::OkStatus();
 }
@@ -127,9 +126,10 @@ absl::StatusOr<json::object> IssueOne(const Authority& authority, const CertsFla
   const CertificateRef former = FindFormer(flags, name);
   const IssueRequest request = RequestFor(authority, flags, name, former, evictions);
   if (request.not_after_unix_s <= UnixSeconds()) {
-    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertExpired,
-                               "the CA expired on " + FormatDay(request.not_after_unix_s)),
-                    "do", "sotto certs ca create --cluster " + authority.cluster + " --dir NEW");
+    return WithAdvice(
+        CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertExpired,
+                   "the CA expired on " + FormatDay(request.not_after_unix_s)),
+        {.fix = "sotto certs ca create --cluster " + authority.cluster + " --dir NEW"});
   }
   SOTTO_ASSIGN_OR_RETURN(const PemPair leaf, IssueCertificate(authority.pem, request));
   SOTTO_RETURN_IF_ERROR(WritePair(flags, name, former, leaf));

@@ -57,9 +57,10 @@ absl::Status AddFile(const std::string& path, const Authority& authority, const 
   if (!identity.ok()) return WithContext(identity.status(), path);
   const auto verdict = trust.Verify(**certificate, {}, identity->role, kAnyTime);
   if (!verdict.ok()) {
-    return WithLine(WithContext(verdict.status(), path), "why",
-                    "only the CA that issued a certificate can revoke it, and this CA is " +
-                        authority.certificate->SubjectText());
+    return WithAdvice(
+        WithContext(verdict.status(), path),
+        {.why = "only the CA that issued a certificate can revoke it, and this CA is " +
+                authority.certificate->SubjectText()});
   }
   revoked->push_back({ToUri(*identity), (*certificate)->SerialHex()});
   return absl::OkStatus();
@@ -114,11 +115,11 @@ absl::Status Resolve(const std::string& word, const CertsFlags& flags, const Aut
     revoked->push_back({"", serial});
     return absl::OkStatus();
   }
-  return WithLine(CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
-                             "there is no certificate of \"" + word + "\" in " + flags.dir),
-                  "do",
-                  "list the certificates with `sotto certs ls --dir " + ShellQuote(flags.dir) +
-                      "`, or give a serial number from `sotto certs -o wide`");
+  return WithAdvice(
+      CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
+                 "there is no certificate of \"" + word + "\" in " + flags.dir),
+      {.fix = "list the certificates with `sotto certs ls --dir " + ShellQuote(flags.dir) +
+              "`, or give a serial number from `sotto certs -o wide`"});
 }
 
 // Writes the new list, and returns its text.
@@ -138,9 +139,10 @@ absl::StatusOr<std::string> WriteList(const CertsFlags& flags, const Authority& 
   const absl::StatusOr<std::string> list =
       CreateRevocationList(authority.pem, serials, now, valid_s, former);
   if (!list.ok()) {
-    return WithLine(WithContext(list.status(), path), "do",
-                    "restore ca.crl from a node; a new list would lose the earlier revocations. "
-                    "If the list belongs to a CA that was replaced, rename it instead");
+    return WithAdvice(
+        WithContext(list.status(), path),
+        {.fix = "restore ca.crl from a node; a new list would lose the earlier revocations. "
+                "If the list belongs to a CA that was replaced, rename it instead"});
   }
   SOTTO_RETURN_IF_ERROR(AtomicWrite(path, *list, 0644));
   return list;

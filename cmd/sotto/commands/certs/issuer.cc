@@ -88,10 +88,10 @@ absl::Status ReadAuthority(Context& context, const IssuerFlags& flags, Authority
   SplitRecovery({reinterpret_cast<const char*>(bytes.view().data()), bytes.size()}, &pair);
   const absl::Status status = Credentials::FromPem(pair.certificate_pem, pair.key_pem).status();
   if (status.ok()) return status;
-  return WithLine(WithContext(status, flags.recovery == "-" ? "standard input" : flags.recovery),
-                  "do",
-                  "Use a complete copy of the recovery file. It contains the CA certificate and "
-                  "the CA key.");
+  return WithAdvice(
+      WithContext(status, flags.recovery == "-" ? "standard input" : flags.recovery),
+      {.fix = "Use a complete copy of the recovery file. It contains the CA certificate and "
+              "the CA key."});
 }
 
 // Members must accept what the CA will sign.
@@ -105,12 +105,11 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
       CheckTrustedAuthority(authority.pem.certificate_pem,
                             EffectiveCaPem(config.node.state_dir, config.node.cluster, *trusted));
   if (status.ok()) return status;
-  return WithLine(
-      WithLine(status, "do",
-               "if the CA was replaced, use the newest recovery file, or run sotto issuer add " +
-                   config.node.name + " on an issuer"),
-      "do",
-      "if this is a new CA, first add it to " + config.tls.ca + " on every host and reload them");
+  return WithAdvice(
+      status,
+      {.fix = "if the CA was replaced, use the newest recovery file, or run sotto issuer add " +
+              config.node.name + " on an issuer\nif this is a new CA, first add it to " +
+              config.tls.ca + " on every host and reload them"});
 }
 
 absl::Status CheckNotVouched(const Config& config) {
@@ -130,10 +129,10 @@ absl::Status Install(Context& context, const Config& config, const IssuerFlags& 
   SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));
   const std::string folder = AuthorityFolderIn(config.node.state_dir);
   if (FileExists(CaKeyPathIn(config.node.state_dir)) && !flags.replace) {
-    return WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
-                                        folder + " already contains a CA key; nothing was changed"),
-                             "do", "sotto certs ls --dir " + ShellQuote(folder)),
-                    "do", "to overwrite it, run the same command with --replace");
+    return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
+                                 folder + " already contains a CA key; nothing was changed"),
+                      {.fix = "sotto certs ls --dir " + ShellQuote(folder) +
+                              "\nto overwrite it, run the same command with --replace"});
   }
   return InstallAuthority(config.node.state_dir, authority.pem);
 }

@@ -32,7 +32,7 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/descriptor.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/config.h"
@@ -180,10 +180,10 @@ absl::Status WriteBundle(Context& context, const std::string& out, const std::st
     umask(before);
   }
   if ((out == "-" ? context.out() : file) << archive << std::flush) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnwritable,
-                             "cannot write " + out),
-                  "do",
-                  "Name a writable file with --out FILE, or use --out - for standard output.");
+  return WithAdvice(
+      CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnwritable,
+                 "cannot write " + out),
+      {.fix = "Name a writable file with --out FILE, or use --out - for standard output."});
 }
 
 absl::StatusOr<int> Collect(Context& context, std::string out) {

@@ -65,17 +65,15 @@ absl::Status KekHolders::Check(const std::vector<KekId>& keks,
   stops.insert(skip.begin(), skip.end());
   const std::string again =
       "sotto kek rekey" + RepeatFlag("--skip", std::vector(stops.begin(), stops.end()));
-  return WithLine(
-      WithLine(
-          WithLine(
-              CodedError(absl::StatusCode::kFailedPrecondition, codes::kKekNotLoaded,
-                         absl::StrCat("re-encrypting the stored keys would lock out live members: ",
-                                      absl::StrJoin(reasons, "; "))),
-              "state", "Nothing was changed."),
-          "do",
-          "On those members, add the KEK next to the old one and run `sotto reload`. Then run this "
-          "command again."),
-      "do", "To continue without those members: " + again);
+  return WithAdvice(
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kKekNotLoaded,
+                 absl::StrCat("re-encrypting the stored keys would lock out live members: ",
+                              absl::StrJoin(reasons, "; "))),
+      {.state = "Nothing was changed.",
+       .fix = "On those members, add the KEK next to the old one and run `sotto reload`. Then run "
+              "this command again.\n"
+              "To continue without those members: " +
+              again});
 }
 
 }  // namespace sotto::cli

@@ -155,8 +155,8 @@ absl::StatusOr<std::unique_ptr<NodeState>> OpenMemory(const Config& config,
   if (ErrorCode(state.status()) != codes::kStateInUse) return state;
   const absl::Status refusal = CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyReturns,
                                           "the running node would reject this key");
-  return WithLine(WithLine(refusal, "why", why), "do",
-                  "Stop the node, run this command again, then start the node.");
+  return WithAdvice(
+      refusal, {.why = why, .fix = "Stop the node, run this command again, then start the node."});
 }
 
 // Whether the configured node takes its keys from `target`, which --store can also name.
@@ -225,12 +225,13 @@ absl::Status ConsentToReplace(Context& context, const KeysFilesFlags& flags,
     const Complaint refused = context.NotConfirmed();
     absl::Status status =
         CodedError(absl::StatusCode::kFailedPrecondition, refused.code, refused.message);
-    status = WithLine(std::move(status), "why", "With the new key, " + text);
-    status = WithLine(
-        std::move(status), "do",
-        "To change the key of the whole cluster, run `sotto keys import --prepared --from " +
-            ShellQuote(flags.from) + "`, then `sotto keys rotate`.");
-    return WithLine(std::move(status), "do", "If the other members have the wrong key, add --yes.");
+    status = WithAdvice(
+        status,
+        {.why = "With the new key, " + text,
+         .fix =
+             "To change the key of the whole cluster, run `sotto keys import --prepared --from " +
+             ShellQuote(flags.from) + "`, then `sotto keys rotate`."});
+    return WithAdvice(status, {.fix = "If the other members have the wrong key, add --yes."});
   }
   context.Note(text +
                ". To give it to them, run there: sotto keys import --replace --from FILE. To undo "
@@ -247,12 +248,11 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<UsedStore> used, OpenUsed(target));
   const bool is_file = used != nullptr && used->database->dialect() == SqlDialect::kSqlite;
   if (flags.replace && used != nullptr && !is_file) {
-    return WithLine(
+    return WithAdvice(
         CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyExists,
                    "--replace does not work on a database server, where all members share the key"),
-        "do",
-        "Run `sotto keys import --prepared --from " + ShellQuote(flags.from) +
-            "`, then `sotto keys rotate`.");
+        {.fix = "Run `sotto keys import --prepared --from " + ShellQuote(flags.from) +
+                "`, then `sotto keys rotate`."});
   }
   // Who has deleted the row of a host wants this key there, as with --replace.
   const bool is_deleted = is_file && ErrorCode(used->rows.row_status) == codes::kKeyMissing;
@@ -346,11 +346,11 @@ absl::StatusOr<int> ImportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.prepared) return ImportKeyPrepared(context, flags, target);
   const auto stored = Import(context, flags, target);
   if (ErrorCode(stored.status()) == codes::kKeyExists && !flags.replace) {
-    return WithLine(stored.status(), "do",
-                    "To change the key of a running cluster: sotto keys import --from " +
-                        ShellQuote(flags.from) +
-                        " --prepared. Use --replace only if this host has the wrong key. It "
-                        "disconnects this host from all members that use its current key.");
+    return WithAdvice(stored.status(),
+                      {.fix = "To change the key of a running cluster: sotto keys import --from " +
+                              ShellQuote(flags.from) +
+                              " --prepared. Use --replace only if this host has the wrong key. It "
+                              "disconnects this host from all members that use its current key."});
   }
   if (!stored.ok()) return stored.status();
   const std::string id = ToString(stored->key->id());

@@ -61,12 +61,10 @@ absl::StatusOr<uint64_t> FindGeneration(const ApiClient& client, const std::stri
   }
   if (found.size() == 1) return found[0];
   if (found.empty()) {
-    return WithLine(
-        CodedError(absl::StatusCode::kNotFound, codes::kKeyUnknown,
-                   "this node's database has no key " + id),
-        "do",
-        "list the keys with `sotto keys ls`, or add this key with `sotto keys import --prepared "
-        "--from FILE`");
+    return WithAdvice(CodedError(absl::StatusCode::kNotFound, codes::kKeyUnknown,
+                                 "this node's database has no key " + id),
+                      {.fix = "list the keys with `sotto keys ls`, or add this key with `sotto "
+                              "keys import --prepared --from FILE`"});
   }
   std::vector<std::string> numbers;
   for (const uint64_t generation : found) numbers.push_back(std::to_string(generation));

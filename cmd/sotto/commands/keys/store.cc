@@ -165,7 +165,7 @@ absl::StatusOr<int> PrintSchema(Context& context, const std::string& given) {
   if (text.empty()) {
     const auto config = LoadSettings(context);
     if (!config.ok()) {
-      return WithLine(config.status(), "do", "Pass --store URL or --config FILE.");
+      return WithAdvice(config.status(), {.fix = "Pass --store URL or --config FILE."});
     }
     text = config->store.url;
   }

@@ -99,8 +99,8 @@ absl::StatusOr<std::string> ClusterOf(const Context& context, const std::string&
   if (cluster.empty()) {
     const auto config = LoadSettings(context);
     if (!config.ok()) {
-      return WithLine(WithContext(config.status(), why), "do",
-                      "Pass --cluster NAME or --config FILE.");
+      return WithAdvice(WithContext(config.status(), why),
+                        {.fix = "Pass --cluster NAME or --config FILE."});
     }
     cluster = config->node.cluster;
   }

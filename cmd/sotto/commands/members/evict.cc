@@ -69,10 +69,9 @@ absl::StatusOr<Question> QuestionFor(const ApiClient& client, const std::string&
 absl::Status Unknown(const std::string& name, const std::string& near) {
   absl::Status status = CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                                    "there is no member named " + name + "; nothing was changed");
-  if (!near.empty()) status = WithLine(status, "do", "did you mean " + near + "?");
-  return WithLine(
-      status, "do",
-      "to evict a host that is no longer listed: sotto evict " + name + " --forgotten --yes");
+  if (!near.empty()) status = WithAdvice(status, {.fix = "did you mean " + near + "?"});
+  return WithAdvice(status, {.fix = "to evict a host that is no longer listed: sotto evict " +
+                                    name + " --forgotten --yes"});
 }
 
 // The lines for the cluster record, signed with a CA directory that the operator keeps.

@@ -48,7 +48,7 @@ absl::Status WithNearest(const ApiClient& client, const std::string& name, absl:
     names.push_back(row.name);
   }
   const std::string near = Nearest(name, names);
-  return near.empty() ? status : WithLine(status, "what", "did you mean \"" + near + "\"?");
+  return near.empty() ? status : WithAdvice(status, {.what = "did you mean \"" + near + "\"?"});
 }
 
 absl::StatusOr<int> ShowMember(Context& context, const MembersFlags& flags) {

@@ -111,9 +111,8 @@ absl::Status CheckNoEmbedderRuns(const std::string& state_dir, const HostDaemon&
   const absl::Status status = CodedError(
       absl::StatusCode::kAlreadyExists, codes::kStateInUse,
       "a running program" + process + " uses " + state_dir + ", and nothing was changed");
-  return WithLine(
-      WithLine(status, "why", "That program embeds the node, so sotto does not stop it."), "do",
-      "Stop the program, then run the same command again.");
+  return WithAdvice(status, {.why = "That program embeds the node, so sotto does not stop it.",
+                             .fix = "Stop the program, then run the same command again."});
 }
 
 absl::Status StopDaemon(const Config& config, const HostDaemon& daemon) {
@@ -128,9 +127,9 @@ absl::Status StopDaemon(const Config& config, const HostDaemon& daemon) {
   const auto end = std::chrono::steady_clock::now() + kStopWithin;
   while (IsRunning(daemon.pid) || NodeState::IsInUse(config.node.state_dir)) {
     if (!may_stop || std::chrono::steady_clock::now() >= end) {
-      return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
-                                 "cannot stop the sottod that uses " + config.node.state_dir),
-                      "do", "Stop sottod, then run the same command again with --no-start.");
+      return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
+                                   "cannot stop the sottod that uses " + config.node.state_dir),
+                        {.fix = "Stop sottod, then run the same command again with --no-start."});
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }

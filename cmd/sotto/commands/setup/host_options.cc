@@ -92,10 +92,10 @@ absl::Status CheckSocketFits(const HostPlace& place) {
       CodedError(absl::StatusCode::kFailedPrecondition, codes::kConfigInvalid,
                  absl::StrCat("the path of the admin socket would have ", place.socket.size(),
                               " bytes: ", place.socket));
-  return WithLine(
-      WithLine(status, "why",
-               absl::StrCat("A Unix socket path is limited to ", kSocketPathBytesMax, " bytes.")),
-      "do", "Use a --dir with a shorter absolute path. In a test, try `mktemp -d -p /tmp`.");
+  return WithAdvice(
+      status,
+      {.why = absl::StrCat("A Unix socket path is limited to ", kSocketPathBytesMax, " bytes."),
+       .fix = "Use a --dir with a shorter absolute path. In a test, try `mktemp -d -p /tmp`."});
 }
 
 }  // namespace
@@ -161,11 +161,11 @@ absl::Status CheckBind(const FirstConfig& first, bool no_start) {
     const bool is_advertise =
         finding.where == "gossip.advertise" || finding.setting == "gossip.advertise";
     const std::string flag = is_advertise ? "--advertise" : "--bind";
-    return WithLine(
+    return WithAdvice(
         CodedError(absl::StatusCode::kUnavailable, finding.code, flag + ": " + finding.message),
-        "do",
-        "Run the same command with another " + flag +
-            " address. Behind NAT, --bind is the private address and --advertise the public one.");
+        {.fix = "Run the same command with another " + flag +
+                " address. Behind NAT, --bind is the private address and --advertise the public "
+                "one."});
   }
   return absl::OkStatus();
 }

@@ -24,7 +24,7 @@ absl::StatusOr<Config> Load(const std::string& path, const std::vector<std::stri
   ConfigSources sources{path, SottoEnvironment(), {}};
   for (const std::string& text : sets) SOTTO_RETURN_IF_ERROR(ParseOverride(text, &sources));
   ConfigResult loaded = LoadConfig(sources);
-  if (!loaded.ok()) return WithLine(loaded.status(), "do", "sotto config check");
+  if (!loaded.ok()) return WithAdvice(loaded.status(), {.fix = "sotto config check"});
   return std::move(loaded.config);
 }
 
@@ -131,13 +131,13 @@ absl::Status SetUpDifferently(const ConfiguredHost& host,
       CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                  absl::StrCat("this host is already configured as ", node.name, " in cluster ",
                               node.cluster, ", and nothing was changed"));
-  status = WithLine(std::move(status), "why", absl::StrJoin(differences, " "));
-  status =
-      WithLine(std::move(status), "do", "To change a setting, edit " + host.place.config + ".");
   const std::string config =
       host.place.is_service ? "" : " --config " + ShellQuote(host.place.config);
-  status = WithLine(std::move(status), "do", "To start over: sotto reset" + config);
-  return WithLine(std::move(status), "do", "To run another node on this host, add --dir DIR.");
+  const std::vector<std::string> steps = {"To change a setting, edit " + host.place.config + ".",
+                                          "To start over: sotto reset" + config,
+                                          "To run another node on this host, add --dir DIR."};
+  return WithAdvice(status,
+                    {.why = absl::StrJoin(differences, " "), .fix = absl::StrJoin(steps, "\n")});
 }
 
 absl::StatusOr<bool> Resume(Context& context, const ConfiguredHost& host,

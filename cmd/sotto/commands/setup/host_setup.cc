@@ -52,10 +52,10 @@ constexpr char kPackageFolder[] = "/etc/sotto";
 constexpr char kPackageState[] = "/var/lib/sotto";
 
 absl::Status NotInstalled(std::string_view why) {
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled, why),
-                  "do",
-                  "Install the sotto package, run bin/sotto from the unpacked release tarball, or "
-                  "add --dir DIR to run without a service.");
+  return WithAdvice(
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled, why),
+      {.fix = "Install the sotto package, run bin/sotto from the unpacked release tarball, or "
+              "add --dir DIR to run without a service."});
 }
 
 std::string OwnProgramPath() {
@@ -81,9 +81,9 @@ absl::Status InstallFromTarball() {
   SOTTO_RETURN_IF_ERROR(CheckTarballParents(program, TrustedTarballUsers()));
   SOTTO_RETURN_IF_ERROR(CheckTarballPermissions(program));
   if (RunProgram({"/bin/sh", script, "--if-missing"}) == 0) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled,
-                             script + " could not install the sottod service"),
-                  "do", "Fix the error above, then run the same command again.");
+  return WithAdvice(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled,
+                               script + " could not install the sottod service"),
+                    {.fix = "Fix the error above, then run the same command again."});
 }
 
 // The user sotto may have no access to an unpacked tarball, so the service runs the installed copy.
@@ -186,10 +186,10 @@ absl::Status StartUnit(const HostPlace& place) {
   }
   absl::Status failed = CodedError(absl::StatusCode::kUnavailable, codes::kStartFailed,
                                    "systemd could not start " + place.unit);
-  failed = WithLine(std::move(failed), "why", why.empty() ? "The journal has no entry." : why);
-  return WithLine(std::move(failed), "do",
-                  "Fix the cause, then run the same command again. Full log: journalctl -u " +
-                      place.unit + " -n 20");
+  return WithAdvice(
+      failed, {.why = why.empty() ? "The journal has no entry." : why,
+               .fix = "Fix the cause, then run the same command again. Full log: journalctl -u " +
+                      place.unit + " -n 20"});
 }
 
 }  // namespace
@@ -220,14 +220,13 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
     SOTTO_RETURN_IF_ERROR(MakeFolders(whole, 0700));
   }
   if (!FileExists(place.config)) return place;
-  return WithLine(
-      WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
-                                   place.config + " already exists, and nothing was changed"),
-                        "do", "Check the node: " + ToolFor(place) + " status"),
-               "do", StartInstruction(place, "If it is not running: ")),
-      "do",
-      "To run another node on this host, add --dir DIR. To start over: sotto reset" +
-          (dir.empty() ? "" : " --dir " + ShellQuote(dir)));
+  return WithAdvice(
+      CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
+                 place.config + " already exists, and nothing was changed"),
+      {.fix = "Check the node: " + ToolFor(place) + " status\n" +
+              StartInstruction(place, "If it is not running: ") +
+              "\nTo run another node on this host, add --dir DIR. To start over: sotto reset" +
+              (dir.empty() ? "" : " --dir " + ShellQuote(dir))});
 }
 
 absl::StatusOr<std::string> OwnName(const std::string& given) {
@@ -236,10 +235,10 @@ absl::StatusOr<std::string> OwnName(const std::string& given) {
   if (gethostname(host.data(), host.size() - 1) == 0 && IsValidMemberName(host.data())) {
     return std::string(host.data());
   }
-  return WithLine(
+  return WithAdvice(
       CodedError(absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
                  "the hostname \"" + std::string(host.data()) + "\" is not a valid node name"),
-      "do", "Choose a name with --name, for example --name gw-1.");
+      {.fix = "Choose a name with --name, for example --name gw-1."});
 }
 
 absl::StatusOr<std::string> KeyOnDisk(const HostPlace& place) {
@@ -290,7 +289,7 @@ absl::Status CheckFirstConfig(const FirstConfig& first, const std::string& path)
     if (finding.level != FindingLevel::kError) break;
     absl::Status status =
         CodedError(absl::StatusCode::kFailedPrecondition, finding.code, finding.message);
-    return finding.fix.empty() ? status : WithLine(std::move(status), "do", finding.fix);
+    return WithAdvice(status, {.fix = finding.fix});
   }
   return absl::OkStatus();
 }
@@ -317,11 +316,11 @@ absl::Status StartHost(Context& context, const HostPlace& place) {
   absl::Status failed = CodedError(
       absl::StatusCode::kUnavailable, codes::kStartFailed,
       has_ended ? "sottod exited during startup" : "sottod does not respond on " + socket);
-  if (FileExists(log)) failed = WithLine(std::move(failed), "why", LastError(log));
+  failed = WithAdvice(failed, {.why = LastError(log)});
   if (has_ended)
-    return WithLine(std::move(failed), "do", "Fix the cause, then run the same command again.");
-  return WithLine(std::move(failed), "do",
-                  "sotto --config " + ShellQuote(place.config) + " config check");
+    return WithAdvice(failed, {.fix = "Fix the cause, then run the same command again."});
+  return WithAdvice(failed,
+                    {.fix = "sotto --config " + ShellQuote(place.config) + " config check"});
 }
 
 std::string StartInstruction(const HostPlace& place, const std::string& lead) {

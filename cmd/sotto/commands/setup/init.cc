@@ -74,11 +74,11 @@ absl::Status CheckAuthorityOf(const std::string& cluster, const std::string& fol
   Authority authority;
   SOTTO_RETURN_IF_ERROR(LoadAuthority(folder, &authority));
   if (authority.cluster == cluster) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertOtherCluster,
-                             folder + " contains the CA of another cluster, " + authority.cluster),
-                  "do",
-                  "If that cluster no longer needs it: mv " + ShellQuote(folder) + " " +
-                      ShellQuote(folder + "-" + authority.cluster));
+  return WithAdvice(
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertOtherCluster,
+                 folder + " contains the CA of another cluster, " + authority.cluster),
+      {.fix = "If that cluster no longer needs it: mv " + ShellQuote(folder) + " " +
+              ShellQuote(folder + "-" + authority.cluster)});
 }
 
 // Creates the issuer's CA in the state directory. A CA from an earlier attempt is kept.
@@ -121,9 +121,9 @@ absl::StatusOr<std::string> WriteRecovery(const HostPlace& place, const InitFlag
   if (ErrorCode(written) != codes::kFileExists) return written;
   const absl::StatusOr<SecretBytes> there = ReadSecretFile(path, FileRules());
   if (there.ok() && std::ranges::equal(text, there->view())) return path;
-  return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
-                             path + " already exists and may belong to another cluster"),
-                  "do", "Choose another path with --recovery FILE.");
+  return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kFileExists,
+                               path + " already exists and may belong to another cluster"),
+                    {.fix = "Choose another path with --recovery FILE."});
 }
 
 // A relative SQLite path would mean another file in the configuration than on the command line.
@@ -179,14 +179,13 @@ absl::StatusOr<std::shared_ptr<Database>> CheckStoreUnused(const HostPlace& plac
   if (rows->members.empty()) return database;
   absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kStoreNotEmpty,
                                    "cluster " + cluster + " already uses " + RedactStoreUrl(url));
-  status = WithLine(std::move(status), "why",
-                    "The database lists the member " + rows->members.front().name +
-                        ". `sotto init` would create a second CA that shares the cluster key.");
-  status = WithLine(std::move(status), "do",
-                    "To add this host, run `sotto invite` on an issuer and `sotto join` here.");
-  return WithLine(std::move(status), "do",
-                  "If that cluster no longer exists, delete its rows from ClusterMembers, or use "
-                  "another database.");
+  return WithAdvice(
+      status,
+      {.why = "The database lists the member " + rows->members.front().name +
+              ". `sotto init` would create a second CA that shares the cluster key.",
+       .fix = "To add this host, run `sotto invite` on an issuer and `sotto join` here.\n"
+              "If that cluster no longer exists, delete its rows from ClusterMembers, or use "
+              "another database."});
 }
 
 void ExplainFirstKey(Context& context, const FirstKeyPlan& plan) {

@@ -44,23 +44,23 @@ namespace {
 constexpr std::chrono::seconds kMeetWithin{30};
 
 absl::Status NeedsPassword(const std::string& url) {
-  return WithLine(
-      WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kStorePasswordMissing,
-                          "this cluster uses the database " + url + ", which needs a password"),
-               "state", "This host is not configured yet. The token is still valid for it."),
-      "do", "Run the same command with --password-file FILE (mode 0600).");
+  return WithAdvice(
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kStorePasswordMissing,
+                 "this cluster uses the database " + url + ", which needs a password"),
+      {.state = "This host is not configured yet. The token is still valid for it.",
+       .fix = "Run the same command with --password-file FILE (mode 0600)."});
 }
 
 absl::Status NeedsStoreUrl() {
   absl::Status status =
       CodedError(absl::StatusCode::kFailedPrecondition, codes::kJoinSettingsDiffer,
                  "--password-file is given, but the issuer names no database server");
-  status = WithLine(status, "why",
-                    "The issuer uses SQLite, or reaches its database at a loopback address or "
-                    "socket. It cannot know whether that URL works on this host.");
-  status = WithLine(status, "state", "This host is not configured yet. The token was not used.");
-  status = WithLine(status, "do", "To use the cluster's database, add --store URL.");
-  return WithLine(status, "do", "To keep the key in an SQLite file, omit --password-file.");
+  return WithAdvice(
+      status, {.why = "The issuer uses SQLite, or reaches its database at a loopback address or "
+                      "socket. It cannot know whether that URL works on this host.",
+               .state = "This host is not configured yet. The token was not used.",
+               .fix = "To use the cluster's database, add --store URL.\n"
+                      "To keep the key in an SQLite file, omit --password-file."});
 }
 
 // Completes the settings of the options with the issuer's answer.
@@ -131,9 +131,10 @@ absl::Status CheckWantedCluster(const std::string& wanted, const Joined& offer) 
       CodedError(absl::StatusCode::kFailedPrecondition, codes::kJoinOtherCluster,
                  "the issuer at " + ToString(offer.found_at) + " belongs to cluster " +
                      offer.cluster + ", not " + wanted + ". This node was not set up");
-  return WithLine(WithLine(status, "why", "The cluster name or the issuer's address is wrong."),
-                  "do",
-                  "Correct --cluster (SOTTO_CLUSTER), --issuers (SOTTO_ISSUERS) or the token.");
+  return WithAdvice(
+      status,
+      {.why = "The cluster name or the issuer's address is wrong.",
+       .fix = "Correct --cluster (SOTTO_CLUSTER), --issuers (SOTTO_ISSUERS) or the token."});
 }
 
 // The node's key may have been revoked, so a new key is tried first. The node's key helps only if
@@ -186,9 +187,9 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   SOTTO_RETURN_IF_ERROR(PlaceFor(flags.dir).status());  // another join may have held the lock
   SOTTO_RETURN_IF_ERROR(CheckNoEmbedderRuns(place.state_dir));
   if (NodeState::IsInUse(place.state_dir)) {
-    return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
-                               "a running sottod uses " + place.state_dir),
-                    "do", "Stop sottod, then run the same command again.");
+    return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
+                                 "a running sottod uses " + place.state_dir),
+                      {.fix = "Stop sottod, then run the same command again."});
   }
   // Bad options must not use up the token.
   SOTTO_ASSIGN_OR_RETURN(FirstConfig first, SettingsOf(flags, place));
@@ -263,9 +264,9 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
         " If the host missed a key or CA change, use --rejoin with a group token or a new token "
         "for its name.";
   }
-  return WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kJoinUnanswered,
-                             "sottod is running, but it has not reached any other member yet"),
-                  "do", advice);
+  return WithAdvice(CodedError(absl::StatusCode::kUnavailable, codes::kJoinUnanswered,
+                               "sottod is running, but it has not reached any other member yet"),
+                    {.fix = advice});
 }
 
 std::string DoneLine(const JoinedHost& host) {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_join.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
@@ -91,13 +92,12 @@ absl::Status AlreadySetUp(const ConfiguredHost& host, const std::string& why) {
   absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                                    "this host is already configured as " + name + " in " +
                                        host.place.config + ", and nothing was changed");
-  status = WithLine(std::move(status), "why", why);
-  status = WithLine(std::move(status), "do", "Check the node: " + ToolFor(host.place) + " status");
-  status = WithLine(std::move(status), "do",
-                    "To rejoin, use a new token from `sotto invite " + name + "` on an issuer.");
-  status = WithLine(std::move(status), "do",
-                    "To start over: sotto reset --config " + ShellQuote(host.place.config));
-  return WithLine(std::move(status), "do", "To run another node on this host, add --dir DIR.");
+  const std::vector<std::string> steps = {
+      "Check the node: " + ToolFor(host.place) + " status",
+      "To rejoin, use a new token from `sotto invite " + name + "` on an issuer.",
+      "To start over: sotto reset --config " + ShellQuote(host.place.config),
+      "To run another node on this host, add --dir DIR."};
+  return WithAdvice(status, {.why = why, .fix = absl::StrJoin(steps, "\n")});
 }
 
 // Scripts expect HOST_SET_UP for a token that is meant for new hosts.
@@ -189,8 +189,9 @@ absl::StatusOr<Joined> StopAndAsk(Context& context, const ConfiguredHost& host,
                  {.previous_key_pem = previous_key, .limited_group = LimitedGroupOf(host.config)});
   if (joined.ok() || daemon.pid == 0) return joined;
   const bool is_back = StartHost(context, host.place).ok();
-  return WithLine(joined.status(), "state",
-                  is_back ? "sottod was restarted with its former files." : "sottod is stopped.");
+  return WithAdvice(
+      joined.status(),
+      {.state = is_back ? "sottod was restarted with its former files." : "sottod is stopped."});
 }
 
 void NoteUnusedSettings(Context& context, const ConfiguredHost& host, const SetupRequest& request,
@@ -296,11 +297,10 @@ bool IsIssuerUnavailable(const absl::Status& answer) {
 absl::Status NameReserved(const absl::Status& refusal, const std::string& name) {
   absl::Status status =
       CodedError(refusal.code(), codes::kNameTaken, "the issuer reserves the name " + name);
-  status = WithLine(std::move(status), "why",
-                    "This host did not stop cleanly, or another host has taken its name.");
-  return WithLine(std::move(status), "do",
-                  "If no other host has the name, rejoin with a token from `sotto invite " + name +
-                      "` on an issuer.");
+  return WithAdvice(
+      status, {.why = "This host did not stop cleanly, or another host has taken its name.",
+               .fix = "If no other host has the name, rejoin with a token from `sotto invite " +
+                      name + "` on an issuer."});
 }
 
 // A boot script may always pass --rejoin. `failure` is therefore only a warning on a host that
@@ -311,8 +311,9 @@ absl::StatusOr<JoinedHost> RepeatIfWorking(Context& context, const ConfiguredHos
   SOTTO_ASSIGN_OR_RETURN(JoinedHost same, Repeat(context, host, request));
   if (!same.is_changed && host.daemon.pid == 0) return failure;
   if (!AwaitMembership(host.config, std::chrono::seconds(host.daemon.has_peers ? 8 : 30))) {
-    return WithLine(failure, "state",
-                    "sottod runs with its former files, but could not confirm its membership.");
+    return WithAdvice(
+        failure,
+        {.state = "sottod runs with its former files, but could not confirm its membership."});
   }
   context.err() << "warning: nothing was renewed: " << Escape(std::string(failure.message()))
                 << " (" << ErrorCode(failure)
@@ -325,8 +326,8 @@ absl::Status InstallAndWipe(const Config& config, const PendingKey& key, Joined*
   const absl::Status installed = InstallIdentity(config, *joined, key.pem());
   WipeJoinBundle(joined);
   if (installed.ok()) return absl::OkStatus();
-  return WithLine(WithLine(installed, "state", "sottod is stopped, and the rejoin is incomplete."),
-                  "do", "Fix the cause, then run the same command again.");
+  return WithAdvice(installed, {.state = "sottod is stopped, and the rejoin is incomplete.",
+                                .fix = "Fix the cause, then run the same command again."});
 }
 
 }  // namespace

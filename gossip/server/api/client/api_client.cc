@@ -26,8 +26,8 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/error_details.h"
-#include "gossip/base/error_lines.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/advice.h"
@@ -60,36 +60,37 @@ absl::Status Unreachable(const std::string& path, int error) {
   const bool exists = lstat(path.c_str(), &info) == 0;
   // systemd creates the directory for sottod's own group, and sottod then changes the group.
   if (path == kServiceAppSocket && (error == EACCES || !exists) && IsInAppGroup()) {
-    return WithLine(
-        WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kDaemonUnreachable,
-                            "cannot connect to the node at " + path),
-                 "why", "The node is stopped or starting, or it has no socket for sotto-app."),
-        "do", "Run `systemctl status sottod`. If it runs, check its unit and admin.app_group.");
+    return WithAdvice(
+        CodedError(absl::StatusCode::kUnavailable, codes::kDaemonUnreachable,
+                   "cannot connect to the node at " + path),
+        {.why = "The node is stopped or starting, or it has no socket for sotto-app.",
+         .fix = "Run `systemctl status sottod`. If it runs, check its unit and admin.app_group."});
   }
   if (error == EACCES || error == EPERM) {
-    return WithLine(
-        WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kDaemonForbidden,
-                            "permission denied for the admin socket " + path),
-                 "why", "Only the node's user and the group in admin.group may use this socket."),
-        "do",
-        "Run the command with sudo, or add your user to the group in admin.group. An application "
-        "needs only the group sotto-app (admin.app_group) and admin.app_socket.");
+    return WithAdvice(
+        CodedError(absl::StatusCode::kPermissionDenied, codes::kDaemonForbidden,
+                   "permission denied for the admin socket " + path),
+        {.why = "Only the node's user and the group in admin.group may use this socket.",
+         .fix = "Run the command with sudo, or add your user to the group in admin.group. An "
+                "application needs only the group sotto-app (admin.app_group) and "
+                "admin.app_socket."});
   }
   const std::string state = !exists                  ? "no"
                             : S_ISSOCK(info.st_mode) ? "yes"
                                                      : "no, the path is not a socket";
   absl::Status status = CodedError(absl::StatusCode::kUnavailable, codes::kDaemonUnreachable,
                                    "cannot connect to the node at " + path);
-  status = WithLine(status, "tried", "socket exists: " + state);
+  status = WithAdvice(status, {.tried = "socket exists: " + state});
   if (exists && S_ISSOCK(info.st_mode)) {
-    status = WithLine(status, "why",
-                      std::string("No process listens on the socket (") + std::strerror(error) +
-                          "). The node exited without removing it.");
+    status = WithAdvice(
+        status, {.why = std::string("No process listens on the socket (") + std::strerror(error) +
+                        "). The node exited without removing it."});
   } else {
-    status = WithLine(status, "why",
-                      "The node is not running on this host, or it uses a different admin.socket.");
+    status = WithAdvice(
+        status,
+        {.why = "The node is not running on this host, or it uses a different admin.socket."});
   }
-  return WithLine(status, "do", StartAdvice(SetupOf(path)));
+  return WithAdvice(status, {.fix = StartAdvice(SetupOf(path))});
 }
 
 // One connection, with the deadline of each step.
@@ -176,15 +177,15 @@ class Connection {
         CodedError(absl::StatusCode::kDeadlineExceeded, codes::kDaemonTimeout,
                    who + " on " + path_ + " did not answer" +
                        (seconds > 0 ? " within " + HumanDuration(seconds) : " in time"));
-    status = WithLine(status, "tried", tried);
+    status = WithAdvice(status, {.tried = tried});
     if (IsStopped()) {
       const std::string pid = std::to_string(pid_);
-      status =
-          WithLine(status, "why", "The process is stopped (state T in /proc/" + pid + "/stat).");
-      return WithLine(status, "do", "kill -CONT " + pid);
+      return WithAdvice(status,
+                        {.why = "The process is stopped (state T in /proc/" + pid + "/stat).",
+                         .fix = "kill -CONT " + pid});
     }
-    status = WithLine(status, "why", "The node is overloaded or hung, or --timeout is too short.");
-    return WithLine(status, "do", TimeoutAdvice(SetupOf(path_)));
+    return WithAdvice(status, {.why = "The node is overloaded or hung, or --timeout is too short.",
+                               .fix = TimeoutAdvice(SetupOf(path_))});
   }
 
   // `answered`: whether something of an answer has come.
@@ -200,18 +201,18 @@ class Connection {
         error != http::error::end_of_stream && error != http::error::partial_message) {
       return NotTheApi(error.message());
     }
-    return WithLine(WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kDaemonGone,
-                                        "the node on " + path_ + " closed the connection"),
-                             "tried", tried),
-                    "why",
-                    "The node exited or restarted during the request (" + error.message() + ").");
+    return WithAdvice(
+        CodedError(absl::StatusCode::kUnavailable, codes::kDaemonGone,
+                   "the node on " + path_ + " closed the connection"),
+        {.tried = tried,
+         .why = "The node exited or restarted during the request (" + error.message() + ")."});
   }
 
   absl::Status NotTheApi(const std::string& reason) const {
-    return WithLine(CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
-                               "the program that listens on " + path_ +
-                                   " is not a sotto node: its response is invalid"),
-                    "why", reason);
+    return WithAdvice(CodedError(absl::StatusCode::kInternal, codes::kApiBadAnswer,
+                                 "the program that listens on " + path_ +
+                                     " is not a sotto node: its response is invalid"),
+                      {.why = reason});
   }
 
   asio::local::stream_protocol::socket& socket() { return socket_; }
@@ -278,7 +279,7 @@ absl::Status ProblemOf(unsigned http_status, const std::string& body) {
   }
   const absl::Status status = CodedError(KindOf(http_status), problem.code,
                                          problem.detail.empty() ? problem.title : problem.detail);
-  return problem.fix.empty() ? status : WithLine(status, "do", problem.fix);
+  return WithAdvice(status, {.fix = problem.fix});
 }
 
 http::request<http::string_body> RequestOf(const char* method, const std::string& path,
@@ -381,8 +382,8 @@ absl::StatusOr<json::value> ApiClient::AskOnce(
   if (error) {
     const absl::Status failed = connection.Failed(error, tried, timeout_s_, parser.got_some());
     if (error != asio::error::timed_out || std::string_view(method) != "POST") return failed;
-    return WithLine(failed, "state",
-                    "Unknown. The node received the request and may still carry it out.");
+    return WithAdvice(
+        failed, {.state = "Unknown. The node received the request and may still carry it out."});
   }
   const auto& answer = parser.get();
   if (answer.result_int() / 100 != 2) return ProblemOf(answer.result_int(), answer.body());

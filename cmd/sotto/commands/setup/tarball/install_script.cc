@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/numbers.h"
-#include "gossip/base/error_lines.h"
+#include "gossip/base/error_advice.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 
@@ -27,11 +27,11 @@ constexpr char kTarballScript[] = "share/sotto/install";
 constexpr char kTarballFileList[] = "share/sotto/files";  // each line has a mode and a path
 
 absl::Status TarballRefused(const std::string& path, const std::string& problem) {
-  return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled,
-                             "the tarball was not installed, because " + path + " " + problem),
-                  "do",
-                  "Unpack the tarball again as root, in a directory that only root can write to, "
-                  "such as /root. Then run its bin/sotto.");
+  return WithAdvice(
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotInstalled,
+                 "the tarball was not installed, because " + path + " " + problem),
+      {.fix = "Unpack the tarball again as root, in a directory that only root can write to, "
+              "such as /root. Then run its bin/sotto."});
 }
 
 absl::Status CheckTarballEntry(const std::string& path, uid_t owner) {
