@@ -279,7 +279,9 @@ class ReplicaCases:
         self.sotto("old", "keys", "rotate")
         shutil.copytree(self.root / "shop", self.root / "stolen")
         self.assertNotIn("could not check", self.respond("--compromised"))
-        self.assertRegex(refusal(), "KEY_ROLLBACK.*--compromised.*empty state directory")
+        self.assertRegex(refusal(), "If you restored.*any other case.*sotto explain KEY_ROLLBACK")
+        page = " ".join(self.sotto("old", "explain", "KEY_ROLLBACK").split())
+        self.assertRegex(page, "--compromised.*do not accept the rollback.*empty state directory")
         shutil.copytree(self.root / "stolen", self.root / "shop", dirs_exist_ok=True)
         self.assertRegex(refusal(), "STORE_OTHER_CLUSTER.*never trust the old CA again")
 

@@ -22,6 +22,7 @@
 #include "gossip/agent/keys/revocation/key_ledger.h"
 #include "gossip/agent/settings.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
@@ -497,22 +498,23 @@ bool HasRollbackConsent(const std::string& consent) {
 
 absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks) {
   FirstKeys keys;
-  absl::Status status = TryFirstKeys(start, keks, &keys);
-  if (status.ok()) return keys;
-  if (!start.is_read_only) status = RetryableIfRepairable(start, status);
+  const absl::Status failure = TryFirstKeys(start, keks, &keys);
+  if (failure.ok()) return keys;
+  absl::Status status = start.is_read_only ? failure : RetryableIfRepairable(start, failure);
   if (!IsRollbackRefusal(status) || start.accept_rollback) return status;
   const absl::StatusOr<KeyId> restored = ReadRestoredKey(start.config.node.cluster, keys);
   if (!restored.ok()) return status;
   const std::string consent = RollbackConsent(*restored, *start.state);
   if (!HasRollbackConsent(consent)) {
-    return CodedError(
+    return AdvisedError(
         status.code(), ErrorCode(status),
-        absl::StrCat(status.message(),
-                     ". After `sotto store take-over --compromised`, start this node with an empty "
-                     "state directory instead (docs/replicas.md, \"After a compromise\")"
-                     ". If you restored the database on purpose and no member can repair it, start "
-                     "this node with ",
-                     kRollbackVariable, "=", consent, " in its environment. Then rotate the key"));
+        absl::StrCat(failure.message(),
+                     ". If you restored the database on purpose and no running member can repair "
+                     "it, start this node with ",
+                     kRollbackVariable, "=", consent,
+                     " in its environment. Then rotate the key. In any other case, run `sotto "
+                     "explain ",
+                     ErrorCode(status), "`"));
   }
   KeyStartup accepting = start;
   accepting.accept_rollback = true;

@@ -135,11 +135,17 @@ constexpr CodeInfo kKekPages[] = {
      "encryption.accept_plain_update = true."},
     {"KEY_ROLLBACK", "The database holds an older cluster key than this node has already used.",
      "The database failed over to a lagging replica, it was restored from an old backup, or "
-     "someone wrote an old value to it.",
-     "Running nodes repair the table automatically. If the error lasts, check that only one server "
-     "in store.url is writable, and run `sotto keys verify --repair` on a running node. If none is "
-     "running and the restore was intended, set SOTTO_ACCEPT_ROLLBACK as each node's error says. "
-     "For sottod, one start with --accept-rollback works too."},
+     "someone wrote an old value to it. `sotto store take-over --compromised` also causes this on "
+     "the former nodes.",
+     "Running nodes repair the table automatically, and a refused node can then start. If the "
+     "error lasts longer than a minute, check that only one server in store.url is writable, and "
+     "run `sotto status` and `sotto keys verify --repair` on a running node. If it reports "
+     "STORE_EXPOSED and no issuer is running, accept the rollback on an issuer, and confirm the "
+     "access removal there. After a take-over, do not accept the rollback, but start the node with "
+     "an empty state directory: docs/replicas.md#after-a-compromise. If no node is running and the "
+     "restore was intended, accept the rollback on each node, and then rotate the key. To accept "
+     "it, set SOTTO_ACCEPT_ROLLBACK as the node's error says. For sottod, one start with "
+     "--accept-rollback works too."},
 };
 
 }  // namespace

@@ -69,7 +69,8 @@ constexpr CodeInfo kRotationPages[] = {
      "table. An imported key can also be older than this host's last `sotto keys rotate --now`.",
      "After an edit or a restore, write the current key back with `sotto keys verify --repair`. If "
      "all other nodes really use that key, stop this node, run `sotto keys import --from FILE "
-     "--replace` here, and start the node again."},
+     "--replace` here, and start the node again. If a start fails with this error, also see `sotto "
+     "explain KEY_ROLLBACK`."},
     {"KEY_REUSED", "An earlier cluster in this database had the active key.",
      "The new cluster kept the key in the Systems table, because another program may read it. "
      "Hosts "

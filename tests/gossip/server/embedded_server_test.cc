@@ -767,6 +767,8 @@ class RestoredDatabase : public EmbeddedServer {
     const absl::Status status = Start();
     EXPECT_THAT(status, HasCode("KEY_ROLLBACK"));
     EXPECT_THAT(Describe(status), HasSubstr(absl::StrCat(kVariable, "=", consent, " ")));
+    // The page with all other cases is not appended.
+    EXPECT_THAT(DescribeWithAdvice(status), testing::EndsWith("`sotto explain KEY_ROLLBACK`"));
   }
 };
 
