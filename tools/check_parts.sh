@@ -115,12 +115,12 @@ check_packages() {
   tests "DNS resolvers" 7200 --config=manual //tests/discovery:resolvers_test
   tests "the rolling deploy" 1800 --config=manual //tests/discovery:deploy_test
   tests "incidents on real daemons" 1800 --config=manual //tests/web:incidents_test
-  tests "the interactive demo" 1800 --config=manual //tests/e2e:demo_menu_test
+  tests "the interactive demo" 1800 --config=manual //tests/e2e:cli/demo_menu_test
 }
 
 check_previous() {
   tests "upgrades, rollbacks and mixed clusters" 7200 --config=manual \
-    //tests/compatibility:upgrade_test //tests/e2e:released_test
+    //tests/compatibility:upgrade_test //tests/e2e:upgrade/released_test
   build "build the programs" //cmd/sotto //cmd/sottod &&
     step "the previous release's tests on today's programs" 10800 \
       tests/compatibility/previous_release.py
@@ -239,7 +239,8 @@ check_leases() {
 }
 
 check_sites() {
-  tests "real daemons across long links and small paths" 3600 --config=manual //tests/e2e:sites_test
+  tests "real daemons across long links and small paths" 3600 --config=manual \
+    //tests/e2e:network/sites_test
   step "three sites, beside serf and NATS" 10800 tools/bench/sites
 }
 

@@ -16,7 +16,7 @@ from local_cluster import Programs
 from previous_programs import previous_programs
 from source_tree import ROOT
 
-sys.path.append(f"{ROOT}/tests/e2e")
+sys.path.append(f"{ROOT}/tests/e2e/network")
 # This test has no type annotations, so mypy must not follow the import.
 small_path = importlib.import_module("small_path_test")
 

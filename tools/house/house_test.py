@@ -155,7 +155,7 @@ class Time(unittest.TestCase):
         line = "std::this_thread::sleep_for(1s);\n"
         self.assertTrue(messages("gossip/node_impl.cc", line))
         self.assertTrue(messages("tests/gossip/probe_test.cc", line))
-        self.assertEqual(messages("tests/e2e/join_test.cc", line), [])
+        self.assertEqual(messages("tests/e2e/membership/join_test.cc", line), [])
 
     def test_a_loop_does_not_run_over_a_view_that_nobody_holds(self):
         bad = "  for (const MemberInfo& member : node->View()->members) {\n  }\n"

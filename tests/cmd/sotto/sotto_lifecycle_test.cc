@@ -1,5 +1,5 @@
 // sotto backup, restore and reset on a node that is not running, and the environment's effect on
-// commands. tests/e2e/token_rejoin_test.cc has the cases with running daemons.
+// commands. tests/e2e/certificates/token_rejoin_test.cc has the cases with running daemons.
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

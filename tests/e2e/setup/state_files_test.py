@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Damages and deletes each state file of a real daemon, and checks the documented loss policy.
 
-  tests/e2e/state_files_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/setup/state_files_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import os
@@ -11,7 +11,7 @@ import sys
 import unittest
 import zlib
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import call_api, temporary_directory  # noqa: E402
 from service_cluster import ServiceCluster  # noqa: E402
 from source_tree import ROOT  # noqa: E402

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The interactive demo on a terminal.
 
-  tests/e2e/demo_menu_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/cli/demo_menu_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import os
@@ -12,7 +12,7 @@ import sys
 import termios
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import BUILT  # noqa: E402
 from waiting import LIMIT_S, wait_for  # noqa: E402
 

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Warnings, prompts and strict requests for commands that do harm, on real daemons.
 
-  tests/e2e/cost_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/cli/cost_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import os
@@ -10,7 +10,7 @@ import subprocess
 import sys
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Cluster, call_api, temporary_directory  # noqa: E402
 from waiting import LIMIT_S, Failure, wait_for  # noqa: E402
 

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Which user events the handlers of real daemons run across reloads, restarts and joins.
 
-  tests/e2e/handler_queues_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod} and strace
+  tests/e2e/events/handler_queues_test.py  needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}, strace
 """
 
 import os
@@ -9,7 +9,7 @@ import shutil
 import sys
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from handler_case import HandlerCase  # noqa: E402
 from local_cluster import call_api  # noqa: E402
 from waiting import wait_for  # noqa: E402

@@ -1,6 +1,6 @@
 """Tests of the client against real daemons of this tree: two nodes on loopback.
 
-  tests/e2e/sotto_client_test.py      needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/clients/sotto_client_test.py      needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import concurrent.futures
@@ -15,10 +15,10 @@ import time
 import unittest
 import unittest.mock
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../cmd/python"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../../cmd/python"))
 from sotto_client import Client, SottoError  # noqa: E402
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Cluster, temporary_directory  # noqa: E402
 from waiting import LIMIT_S, wait_for  # noqa: E402
 

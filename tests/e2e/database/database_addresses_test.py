@@ -8,7 +8,7 @@ import subprocess
 import sys
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from host_network import HostNetwork  # noqa: E402
 from local_cluster import skip_without_root, temporary_directory  # noqa: E402
 from lock_databases import SOCKET, MariadbServer, Replicas  # noqa: E402

@@ -12,7 +12,7 @@ import time
 import unittest
 from unittest import mock
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Cluster, temporary_directory  # noqa: E402
 from source_tree import ROOT  # noqa: E402
 from waiting import LIMIT_S, wait_for  # noqa: E402

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """How real daemons treat a host that was evicted, replaced or readmitted before they started.
 
-  tests/e2e/removal_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/certificates/removal_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import os
@@ -10,7 +10,7 @@ import shutil
 import sys
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Cluster, call_api, temporary_directory  # noqa: E402
 from waiting import wait_for  # noqa: E402
 

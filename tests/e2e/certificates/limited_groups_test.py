@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """What a worker in a limited group can and cannot do on real daemons.
 
-  tests/e2e/limited_groups_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/certificates/limited_groups_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import json
@@ -12,7 +12,7 @@ import shutil
 import sys
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import BUILT, Cluster, loopback_addresses, temporary_directory  # noqa: E402
 from waiting import Failure, wait_for  # noqa: E402
 

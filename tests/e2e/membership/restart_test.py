@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """What real daemons report about dead hosts after a restart.
 
-  tests/e2e/restart_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/membership/restart_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import os
@@ -10,7 +10,7 @@ import signal
 import sys
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import temporary_directory  # noqa: E402
 from service_cluster import HTTP_PORT, ServiceCluster, get  # noqa: E402
 from waiting import wait_for  # noqa: E402

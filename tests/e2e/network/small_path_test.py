@@ -8,7 +8,7 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import (GOSSIP_PORT, Cluster, enter_private_network,  # noqa: E402
                            skip_without_root, temporary_directory)
 from source_tree import ROOT  # noqa: E402

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The disk flushes of a node's first start, and a power loss between them.
 
-  tests/e2e/first_start_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod} and strace
+  tests/e2e/setup/first_start_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod} and strace
 """
 
 import itertools
@@ -12,7 +12,7 @@ import sys
 import unittest
 import zlib
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Cluster, temporary_directory  # noqa: E402
 from waiting import wait_for  # noqa: E402
 

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Kills a daemon at random moments during bursts of events, reloads and edits of its handlers.
 
-  SIM_SEED=7 SIM_SEEDS=20 tests/e2e/handler_crashes_test.py
+  SIM_SEED=7 SIM_SEEDS=20 tests/e2e/events/handler_crashes_test.py
 
 It needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}. A seed fixes the steps, but not their timing.
 """
@@ -15,7 +15,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from handler_case import HandlerCase  # noqa: E402
 from local_cluster import call_api  # noqa: E402
 from waiting import wait_for  # noqa: E402

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import (Cluster, call_api, enter_private_network,  # noqa: E402
                            skip_without_root, temporary_directory)
 from waiting import Failure, wait_for  # noqa: E402
