@@ -112,8 +112,8 @@ check_packages() {
   step "the packages in a fresh Debian" 5400 tests/package/fresh_debian.py
   step "the first week on three systemd hosts" 7200 tests/package/first_week.py
   step "routine work behind a virtual IP address" 7200 tests/package/routine_work.py
-  tests "DNS resolvers" 7200 --config=manual //tests/discovery:resolvers_test
-  tests "the rolling deploy" 1800 --config=manual //tests/discovery:deploy_test
+  tests "DNS resolvers" 7200 --config=manual //tests/e2e/discovery:resolvers_test
+  tests "the rolling deploy" 1800 --config=manual //tests/e2e/discovery:deploy_test
   tests "incidents on real daemons" 1800 --config=manual //tests/web:incidents_test
   tests "the interactive demo" 1800 --config=manual //tests/e2e:cli/demo_menu_test
 }
@@ -230,10 +230,12 @@ check_autoscaling() {
 
 check_leases() {
   tests "the Spin models, 10,000 seeds, sotto vip and the crontab line" 7200 --config=manual \
-    --test_env=SOTTO_LONG=1 //tests/models:all //tests/lease:{simulation,vip,cron}_test
+    --test_env=SOTTO_LONG=1 //tests/models:all //tests/lease:simulation_test \
+    //tests/e2e/locks:{vip,cron}_test
   tests "locks from the database: mutations, all disturbances, and upgrades" 7200 --config=manual \
     --test_env=SOTTO_LONG=1 --test_timeout=3600 \
-    //tests/lease:{row_simulation,row_mutations,database,database_change}_test
+    //tests/lease:{row_simulation,row_mutations}_test \
+    //tests/e2e/locks:{database,database_change}_test
   build "build the programs, optimised" --config=opt --force_pic //cmd/sotto //cmd/sottod &&
     step "locks and the virtual IP under faults" 1800 tools/bench/locks
 }
@@ -318,5 +320,5 @@ check_databases() {
 }
 
 check_consul() {
-  tests "Consul's clients" 3600 --config=manual //tests/discovery:consul_clients_test
+  tests "Consul's clients" 3600 --config=manual //tests/e2e/discovery:consul_clients_test
 }

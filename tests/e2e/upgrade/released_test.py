@@ -13,7 +13,7 @@ import subprocess
 import sys
 import unittest
 
-for directory in ("../../support", "../../discovery", "../../../cmd/python"):
+for directory in ("../../support", "../discovery", "../../../cmd/python"):
     sys.path.append(os.path.join(os.path.dirname(__file__), directory))
 import postgres  # noqa: E402
 from local_cluster import BUILT, call_api, skip_without_root, temporary_directory  # noqa: E402

@@ -9,7 +9,7 @@ import sys
 import time
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Cluster, call_api, temporary_directory  # noqa: E402
 from side_by_side import load_tests  # noqa: E402, F401
 from source_tree import ROOT  # noqa: E402

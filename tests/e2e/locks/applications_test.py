@@ -8,7 +8,7 @@ import socket
 import sys
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Cluster, call_api, temporary_directory  # noqa: E402
 from waiting import LIMIT_S, wait_for  # noqa: E402
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests `sotto lock` and the Python client's locks against three real daemons on loopback.
 
-  tests/lease/lock_test.py      needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/locks/lock_test.py      needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import base64
@@ -21,7 +21,7 @@ import time
 import unittest
 import urllib.request
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Cluster, free_port, temporary_directory  # noqa: E402
 from source_tree import ROOT  # noqa: E402
 from waiting import LIMIT_S, wait_for  # noqa: E402

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Consul's unchanged clients against real daemons, and the replies beside those of a real Consul.
 
-  tests/discovery/consul_clients_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/discovery/consul_clients_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 
 It needs root, because it runs in its own network namespace. micromamba installs Consul, Traefik and
 Prometheus from conda-forge. Debian's Prometheus has no consul_sd_configs.
@@ -22,7 +22,7 @@ import consul as python_consul
 from discovery_case import ALL, FAST_CHECK, DiscoveryCase, read
 from web_traffic import Client, WebServer
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from consul_cluster import (  # noqa: E402
     ADAPTER_PORT, CONSUL_PORT, AdapterCluster, ConsulCluster, conda_program, receive, send)
 from local_cluster import (  # noqa: E402

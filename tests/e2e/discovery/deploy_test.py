@@ -13,7 +13,7 @@ import unittest
 from discovery_case import ALL, DiscoveryCase, read
 from web_traffic import Client, WebServer
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from service_cluster import ServiceCluster  # noqa: E402
 from source_tree import BIN, ROOT  # noqa: E402
 from waiting import wait_for  # noqa: E402
@@ -103,7 +103,7 @@ class EmbeddedDeploy(DeployCase):
     """The node restarts with the program, which offers its instance once the port listens."""
 
     def start_program(self, node):
-        self.cluster.spawn(self.cluster.name(node), [f"{BIN.parent}/tests/discovery/late_offer",
+        self.cluster.spawn(self.cluster.name(node), [f"{BIN.parent}/tests/e2e/discovery/late_offer",
                                                      self.cluster.config(node)])
         self.cluster.wait_for_members()
 

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The recipes of docs/dns.md with dnsmasq, unbound and systemd-resolved, and glibc and musl.
 
-  tests/discovery/resolvers_test.py     needs root and bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/discovery/resolvers_test.py     needs root and bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 
 It runs in its own network and mount namespaces. It unpacks systemd-resolved into a temporary
 directory, because installing that package replaces the machine's /etc/resolv.conf.
@@ -19,7 +19,7 @@ import unittest
 
 from discovery_case import DiscoveryCase
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import enter_private_network, skip_without_root  # noqa: E402
 from service_cluster import ServiceCluster  # noqa: E402
 from source_tree import ROOT  # noqa: E402

@@ -18,7 +18,7 @@ import threading
 import time
 import unittest
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 sys.path.append(os.path.dirname(__file__))
 import postgres  # noqa: E402
 from host_network import HostNetwork  # noqa: E402

@@ -11,7 +11,7 @@ import sys
 import time
 import unittest
 
-for directory in ("../support", "."):
+for directory in ("../../support", "."):
     sys.path.append(os.path.join(os.path.dirname(__file__), directory))
 import database_test  # noqa: E402
 from lock_databases import MariadbServer, PostgresServer  # noqa: E402

@@ -9,7 +9,7 @@ import sys
 import unittest
 from collections.abc import Callable
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 import lock_systems as systems  # noqa: E402
 from local_cluster import temporary_directory  # noqa: E402
 from waiting import LIMIT_S  # noqa: E402

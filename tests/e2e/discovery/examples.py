@@ -6,7 +6,7 @@ import re
 import shlex
 import sys
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from find_program import find_program  # noqa: E402
 from source_tree import ROOT  # noqa: E402
 

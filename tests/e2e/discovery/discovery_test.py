@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Three real daemons with dig, HAProxy, nginx and Prometheus, and the load balancing guide.
 
-  tests/discovery/discovery_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/discovery/discovery_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import contextlib
@@ -19,7 +19,7 @@ from discovery_case import ALL, FAST_CHECK, DiscoveryCase, read
 from examples import Installation
 from web_traffic import Client, WebServer
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 import doc_commands  # noqa: E402
 from local_cluster import BUILT, call_api, free_port  # noqa: E402
 from service_cluster import DNS_PORT, HTTP_PORT, ServiceCluster, get  # noqa: E402

@@ -10,7 +10,7 @@ import unittest
 
 from web_traffic import WebServer
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import (BUILT, GOSSIP_PORT, loopback_addresses,  # noqa: E402
                            skip_without_root, temporary_directory)
 from service_cluster import HTTP_PORT, HostCluster, ServiceCluster, get  # noqa: E402

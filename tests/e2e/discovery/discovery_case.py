@@ -7,7 +7,7 @@ import unittest
 
 from examples import Installation
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
 from local_cluster import Processes, free_port, temporary_directory  # noqa: E402
 from service_cluster import DNS_PORT, ServiceCluster, get  # noqa: E402
 from waiting import wait_for  # noqa: E402
