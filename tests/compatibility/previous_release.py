@@ -27,8 +27,9 @@ from previous_programs import SETTINGS, extract  # noqa: E402
 from verdict import Difference, Result, find_problems, read_results  # noqa: E402
 from waiting import Failure  # noqa: E402
 
-PATTERNS = ("tests/container/*_test.py", "tests/discovery/*_test.py", "tests/e2e/*_test.py",
-            "tests/examples/*_test.py", "tests/lease/*_test.py", "tests/e2e/*_test.cc")
+# Up to 0.10.0, tests/e2e has no subdirectories, and tests/discovery and tests/lease run daemons.
+PATTERNS = ("tests/container/*_test.py", "tests/discovery/*_test.py", "tests/e2e/**/*_test.py",
+            "tests/examples/*_test.py", "tests/lease/*_test.py", "tests/e2e/**/*_test.cc")
 LEFT_OUT = {
     "chart_test.py", "readme_test.py", "simulation_test.py",  # they run neither program
     "row_mutations_test.py", "row_simulation_test.py",  # nor do these
@@ -38,12 +39,11 @@ LEFT_OUT = {
 RUN_ALONE = {"cron_test.py", "faults_test.cc"}  # their timing needs an idle machine
 # The release's own programs that a Python test runs beside today's.
 NEEDED_TARGETS = {
-    "tests/discovery/deploy_test.py": ["//tests/discovery:late_offer"],
-    "tests/e2e/setup_test.py": ["//docs/examples:agent"],
-    "tests/e2e/thread_limit_test.py": ["//cmd/web:sotto-web", "//docs/examples/daemon:catalogd"],
-    "tests/examples/tutorial_test.py": ["//tests/examples:app"],
-    "tests/examples/daemon_test.py": ["//tests/examples:app", "//tests/examples:ignores_gaps",
-                                      "//docs/examples/daemon:catalogd"],
+    "deploy_test.py": [":late_offer"],
+    "setup_test.py": ["//docs/examples:agent"],
+    "thread_limit_test.py": ["//cmd/web:sotto-web", "//docs/examples/daemon:catalogd"],
+    "tutorial_test.py": [":app"],
+    "daemon_test.py": [":app", ":ignores_gaps", "//docs/examples/daemon:catalogd"],
 }
 FILE_LIMIT_S = 3600
 
@@ -57,8 +57,13 @@ class Test(NamedTuple):
         return self.file.endswith(".cc")
 
     @property
-    def target(self) -> str:
-        return "//" + ":".join(os.path.split(self.file.removesuffix(".cc")))
+    def targets(self) -> list[str]:
+        """What to build first. Bazel finds the package of a target that is given as a path."""
+        if self.is_compiled:
+            return [self.file.removesuffix(".cc")]
+        directory, name = os.path.split(self.file)
+        return [f"//{directory}{target}" if target.startswith(":") else target
+                for target in NEEDED_TARGETS.get(name, [])]
 
 
 def read_settings() -> tuple[str, list[Difference]]:
@@ -91,12 +96,10 @@ class Runner:
         for name, path in programs._asdict().items():
             shutil.copyfile(path, self.tree / "cmd" / name / name)
             (self.tree / "cmd" / name / name).chmod(0o755)
-        targets = [test.target for test in tests if test.is_compiled]
-        targets += [target for test in tests for target in NEEDED_TARGETS.get(test.file, [])]
-        if targets:
+        if targets := [target for test in tests for target in test.targets]:
             built = build_copy(self.tree, targets)
-            for directory in ("tests/discovery", "tests/e2e", "tests/examples", "docs/examples",
-                              "docs/examples/daemon", "cmd/web"):
+            for directory in {"tests/e2e", "docs/examples", "docs/examples/daemon", "cmd/web",
+                              *(os.path.dirname(test.file) for test in tests)}:
                 for output in built.glob(f"{directory}/*"):
                     if output.is_file() and output.suffix in ("", ".sh"):
                         (self.tree / directory / output.name).symlink_to(output)
