@@ -31,6 +31,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "crypto/kek/kek.h"
+#include "gossip/agent/keys/keyring/key_claim.h"
 #include "gossip/agent/keys/keyring/key_lineage.h"
 #include "gossip/base/mutex.h"
 #include "sotto/key_courier.h"
@@ -65,32 +66,6 @@ struct NodeKeys {
   // As far as this node can tell: ACTIVE is what it seals with.
   KeyState StateOf(const NodeKey& key) const;
 };
-
-// What a node says of its keys: the row of ClusterMembers, or the answer to a member's question.
-struct KeyClaim {
-  uint64_t held = 0, sealing = 0;  // generations
-  KeyId held_id, sealing_id;       // where stores are not shared, generations differ and ids do not
-  std::string trouble;             // a code; or empty
-  std::vector<KekId> keks;         // that it has loaded
-  uint64_t key_drops = 0;          // frames that it dropped for a key reason
-  bool takes_keys = false;         // from members, into a store of its own
-  // From the ledger (key_ledger.h):
-  uint64_t leak_digest = 0;  // KeyMarks::LeakDigest of the marks on its disk; 0: it does not say
-  uint64_t stale_keys = 0;   // leaked or destroyed keys that it still accepts
-  bool is_exposed = false;   // the key that it encrypts with is not fresh
-  std::vector<std::string> down;  // known hosts that are not live; as many as fit
-  // KeyLabels::LeakDigest of the orders on its disk; 0: it does not say.
-  uint64_t orders_digest = 0;
-
-  std::optional<bool> has_schedule = {};   // its rotation.interval is not 0
-  std::optional<bool> is_row_shared = {};  // another program uses its Systems table
-  std::string shared_row_host = {};        // another host that has reported such a row to it
-  uint32_t shared_row_age_s = 0;           // the age of that report
-};
-// One line, at most kKeyClaimBytesMax; nothing in it is secret.
-std::string EncodeKeyClaim(const KeyClaim& claim);
-// Nothing if the text is not of that form.
-std::optional<KeyClaim> DecodeKeyClaim(std::string_view text);
 
 // What one look at the table gave.
 struct TableRead {

@@ -464,55 +464,6 @@ TEST_F(LocalKeyringTest, WritesItsRowWhenItSaysSomethingElse) {
   EXPECT_TRUE(agent.NeedsAck(rows, kNow));
 }
 
-TEST(KeyClaimTest, SurvivesItsText) {
-  KeyClaim claim;
-  claim.held = 13;
-  claim.held_id = KeyId{0x41d077be};
-  claim.sealing = 12;
-  claim.sealing_id = KeyId{0x000021aa};
-  claim.trouble = "KEK_MISSING";
-  claim.key_drops = 7;
-  claim.keks = {MakeKek(1)->id(), MakeKek(2)->id()};
-  const std::string text = EncodeKeyClaim(claim);
-  const auto back = DecodeKeyClaim(text);
-  ASSERT_TRUE(back.has_value()) << text;
-  EXPECT_EQ(EncodeKeyClaim(*back), text);
-  EXPECT_EQ(back->sealing_id, claim.sealing_id);
-  EXPECT_EQ(back->keks, claim.keks);
-  EXPECT_TRUE(DecodeKeyClaim(EncodeKeyClaim(KeyClaim())).has_value());
-}
-
-TEST(KeyClaimTest, TheLongestOneFits) {
-  KeyClaim claim;
-  claim.held = claim.sealing = claim.key_drops = ~uint64_t{0};
-  claim.trouble = std::string(48, 'T');
-  claim.keks.assign(33, MakeKek(1)->id());  // one more than is told
-  const std::string text = EncodeKeyClaim(claim);
-  EXPECT_LE(text.size(), kKeyClaimBytesMax);
-  const auto back = DecodeKeyClaim(text);
-  ASSERT_TRUE(back.has_value()) << text;
-  EXPECT_EQ(back->keks.size(), 32u);
-}
-
-TEST(KeyClaimTest, NothingElseIsOne) {
-  const std::string start = "keys1 1:00000001 1:00000001 0 - -", rest = " takes 1 0 -";
-  EXPECT_TRUE(DecodeKeyClaim(start + rest).has_value());
-  EXPECT_TRUE(DecodeKeyClaim(start + " takes").value().takes_keys);
-  EXPECT_FALSE(DecodeKeyClaim(start).has_value());
-  EXPECT_FALSE(DecodeKeyClaim("").has_value());
-  for (const std::string& text :
-       {std::string("keys1"), std::string("keys2 1:00000001 1:00000001 0 - -"),
-        std::string("keys1 1 1:00000001 0 - -"), std::string("keys1 x:00000001 1:00000001 0 - -"),
-        std::string("keys1 1:0000001 1:00000001 0 - -"),
-        std::string("keys1 1:00000001 1:00000001 -1 - -"),
-        std::string("keys1 1:00000001 1:00000001 0 lower -"),
-        std::string("keys1 1:00000001 1:00000001 0 - kek"),
-        std::string("keys1 99999999999999999999:00000001 1:00000001 0 - -"),
-        "keys1 1:00000001 1:00000001 0 " + std::string(600, 'A') + " -"}) {
-    EXPECT_FALSE(DecodeKeyClaim(text + rest).has_value()) << text;
-  }
-}
-
 TEST(SelfTest, PassesForRealKeys) {
   for (const size_t size : {16, 24, 32}) SOTTO_EXPECT_OK(SelfTestKey(*MakeKey(1, size)));
 }
