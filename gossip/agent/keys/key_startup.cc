@@ -161,7 +161,7 @@ bool StartWithWithheldKeys(const KeyStartup& start, bool probes, FirstKeys* keys
       ReadCache(config, keys->policy.keks, keys->policy.generation_seen);
   if (!ring.ok()) return false;
   const bool is_known = KeyLineage::Load(state_dir).Knows(ring->sealing);
-  if (!is_known && ReadStoredLabels(state_dir).Judge(ring->sealing) == KeyMark::kDestroyed) {
+  if (!is_known && ReadKeyHistory(state_dir).labels.Judge(ring->sealing) == KeyMark::kDestroyed) {
     return false;
   }
   UseCachedKeys(start, why, *ring, keys);
@@ -190,8 +190,8 @@ absl::StatusOr<StoredKey> KeyOfSystems(const KeyStartup& start, const FirstKeys&
                              ? LoadClusterKey(systems, config.node.cluster, policy)
                              : LoadOrCreateClusterKey(systems, config.node.cluster, policy));
   const std::string& state_dir = start.state->folder();
-  if (key.row == kClusterKeyRow && !start.accept_rollback && ReadStoredOwnRow(state_dir) &&
-      !KeyLineage::Load(state_dir).Knows(key.key->id())) {
+  if (key.row == kClusterKeyRow && !start.accept_rollback &&
+      ReadKeyHistory(state_dir).has_own_row && !KeyLineage::Load(state_dir).Knows(key.key->id())) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
         absl::StrCat("the Systems table has no row named ", ClusterKeyRowOf(config.node.cluster),
@@ -419,7 +419,7 @@ std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const Firs
 
 // A start creates missing tables, which would break a data load that is about to create them.
 absl::Status CheckNoDataLoad(const KeyStartup& start, Database& database) {
-  if (start.accept_rollback || !ReadStoredOtherProgram(start.state->folder()))
+  if (start.accept_rollback || !ReadKeyHistory(start.state->folder()).has_other_program)
     return absl::OkStatus();
   const absl::Status status = CheckDataLoaded(database);
   if (ErrorCode(status) != codes::kKeyMissing) return status;
@@ -481,7 +481,7 @@ absl::StatusOr<KeyId> ReadRestoredKey(const std::string& cluster, const FirstKey
 // The item of kRollbackVariable that accepts this rollback and no later one. It uses fingerprints
 // where it can, and otherwise the boot number, which each start raises.
 std::string RollbackConsent(KeyId restored, const NodeState& state) {
-  const std::optional<KeyId> abandoned = ReadStoredActiveKey(state.folder());
+  const std::optional<KeyId> abandoned = ReadKeyHistory(state.folder()).ActiveKey();
   return absl::StrCat(
       ToString(restored), "-replaces-",
       abandoned ? ToString(*abandoned) : absl::StrCat("boot-", state.boot_number()));

@@ -167,7 +167,7 @@ bool UsesStore(const Config& config, const StoreTarget& target) {
 // Whether the node lacks a label which shows that the key is newer than each closed leak order.
 // Only a starting node gives a member a few seconds to send that label.
 bool MayPredateLeak(const Config& config, KeyId id) {
-  return ReadStoredLabels(config.node.state_dir).Judge(id) == KeyMark::kDestroyed;
+  return ReadKeyHistory(config.node.state_dir).labels.Judge(id) == KeyMark::kDestroyed;
 }
 
 // The host gives up its own key for that of the others.

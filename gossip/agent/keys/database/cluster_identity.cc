@@ -126,7 +126,7 @@ IdentityEvidence ReadIdentityEvidence(const AgentConfig& config, std::string_vie
   const NodeState::Memory memory = NodeState::Read(state_dir, config.node.cluster, config.node.name)
                                        .value_or(NodeState::Memory());
   evidence.generation = memory.key_generation;
-  evidence.has_own_row = ReadStoredOwnRow(state_dir);
+  evidence.has_own_row = ReadKeyHistory(state_dir).has_own_row;
   for (const KeyId id : KeyLineage::Load(state_dir, nullptr, ServiceOwner(config)).ids())
     evidence.keys.insert(id);
   // The removed keys alone prove nothing, because a repaired table lacks them.

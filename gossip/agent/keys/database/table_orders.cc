@@ -83,7 +83,7 @@ bool HasNewClosedLeak(const KeyLabels& table, const KeyLabels& own) {
 absl::Status CheckKeyAtStart(const LocalKeyring& keyring, const std::string& state_dir,
                              const KeyTable& table) {
   const KeyId active = keyring.ring().sealing;
-  const KeyLabels own = ReadStoredLabels(state_dir);
+  const KeyLabels own = ReadKeyHistory(state_dir).labels;
   // A node may continue with the key that it was about to replace.
   if (own.Judge(active) != KeyMark::kDestroyed || KeyLineage::Load(state_dir).Knows(active))
     return absl::OkStatus();

@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -65,15 +64,6 @@ LabelSecrets SecretsOf(const LocalKeyring::Snapshot& keys, bool with_former) {
   for (const NodeKey& key : keys.ring.keys)
     secrets[key.key->id()] = HandOverSecret(*key.key).value_or(nullptr);
   return secrets;
-}
-
-std::string LabelsLine(const KeyLabels& labels, const LabelSecrets& secrets = {}) {
-  if (!labels.has_orders()) return {};
-  return absl::StrCat("labels ", absl::Base64Escape(EncodeLabels(labels, secrets)), "\n");
-}
-
-bool ParseLabelsLine(const Words& words, std::string* bytes) {
-  return words.size() == 2 && words[0] == "labels" && absl::Base64Unescape(words[1], bytes);
 }
 
 }  // namespace
@@ -195,7 +185,7 @@ void KeyLedger::MergeTable(const KeyLabels& labels, std::set<KeyId> ids, int64_t
 void KeyLedger::NoteRowKey(KeyId id) {
   const MutexLock lock(mutex_);
   if (!labels_.has_orders()) return;
-  const RowKey now{id, ShortDigest(EncodeLabels(labels_.For({})))};
+  const KeyHistory::RowKey now{id, ShortDigest(EncodeLabels(labels_.For({})))};
   if (row_key_ && row_key_->orders == now.orders) {
     if (row_key_->id != id) labels_.keys.try_emplace(id, labels_.FreshLabel());
     return;
@@ -475,35 +465,8 @@ bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view la
 
 // ---- on disk ------------------------------------------------------------------------------------
 
-KeyLabels ReadStoredLabels(const std::string& state_dir) {
-  const std::string body = StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or("");
-  for (const std::string& line : Split(body, '\n')) {
-    if (std::string bytes; ParseLabelsLine(Split(line, ' '), &bytes)) return DecodeLabels(bytes);
-  }
-  return {};
-}
-
-bool ReadStoredOwnRow(const std::string& state_dir) {
-  const std::string body = StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or("");
-  return std::ranges::count(Split(body, '\n'), "own-row") > 0;
-}
-
-bool ReadStoredOtherProgram(const std::string& state_dir) {
-  const std::string body = StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or("");
-  return std::ranges::count(Split(body, '\n'), "other-program") > 0;
-}
-
-std::optional<KeyId> ReadStoredActiveKey(const std::string& state_dir) {
-  const std::string body = StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or("");
-  std::map<int64_t, std::string> by_time;
-  for (const std::string& line : Split(body, '\n')) {
-    const Words words = Split(line, ' ');
-    int64_t since_ms = 0;
-    if (words.size() >= 3 && words[0] == "active" && absl::SimpleAtoi(words[2], &since_ms)) {
-      by_time[since_ms] = words[1];
-    }
-  }
-  return by_time.empty() ? std::nullopt : ParseKeyId(by_time.rbegin()->second);
+KeyHistory ReadKeyHistory(const std::string& state_dir) {
+  return ParseKeyHistory(StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or(""));
 }
 
 void KeyLedger::Load() {
@@ -520,10 +483,7 @@ void KeyLedger::Load() {
     // A first start writes an empty history, and may crash before it writes the roster.
     had_history_ = !body->empty();
     on_disk_ = *body;
-    for (const std::string& line : Split(*body, '\n')) {
-      const MutexLock lock(mutex_);
-      ParseStored(line);
-    }
+    Restore(ParseKeyHistory(*body));
     NoteDamage(lineage);
     return;
   }
@@ -554,63 +514,37 @@ void KeyLedger::CheckRecordFile() {
   WriteEvicted(state_->folder(), lines.substr(0, lines.rfind('\n') + 1)).IgnoreError();
 }
 
-void KeyLedger::ParseStored(const std::string& line) {
-  const Words words = Split(line, ' ');
-  if (const std::optional<KeyMarks::Entry> mark = KeyMarks::ParseLine(line)) marks_.Raise(*mark);
-  if (line == "own-row") has_own_row_ = true;
-  if (line == "other-program") has_other_program_ = true;
-  if (line == "has-record") has_record_ = true;
-  if (line == "lost-record") has_lost_record_ = true;
-  if (line.starts_with("damage ")) damage_ = line.substr(sizeof("damage ") - 1);
-  if (std::string bytes; ParseLabelsLine(words, &bytes)) labels_ = DecodeLabels(bytes);
-  if (words.size() < 3) return;
-  if (LeakId leak; words[0] == "lock-out" && absl::SimpleAtoi(words[1], &leak.serial) &&
-                   absl::SimpleAtoi(words[2], &leak.random)) {
-    consent_ = {leak, {words.begin() + 3, words.end()}};
-  }
-  if (EvictedRow row;
-      words[0] == "evicted-row" && words.size() == 5 && absl::SimpleAtoi(words[2], &row.removal) &&
-      absl::SimpleAtoi(words[3], &row.since_ms) && absl::SimpleAtob(words[4], &row.has_written)) {
-    evicted_rows_[words[1]] = row;
-  }
-  int64_t since_ms = 0;
-  if (words[0] == "shared-row" && absl::SimpleAtoi(words[2], &since_ms) && since_ms >= 0) {
-    shared_rows_[words[1]] = since_ms;
-  }
-  const std::optional<KeyId> id = ParseKeyId(words[1]);
-  if (words[0] == "active" && id && absl::SimpleAtoi(words[2], &since_ms)) {
-    active_since_[*id] = since_ms;
-  }
-  if (uint64_t orders = 0; words[0] == "row" && id && absl::SimpleAtoi(words[2], &orders)) {
-    row_key_ = {*id, orders};
-  }
+void KeyLedger::Restore(KeyHistory history) {
+  const MutexLock lock(mutex_);
+  labels_ = std::move(history.labels);
+  consent_ = std::move(history.consent);
+  row_key_ = history.row_key;
+  evicted_rows_ = std::move(history.evicted_rows);
+  shared_rows_ = std::move(history.shared_rows);
+  has_own_row_ = history.has_own_row;
+  has_other_program_ = history.has_other_program;
+  has_record_ = history.has_record;
+  has_lost_record_ = history.has_lost_record;
+  if (!history.damage.empty()) damage_ = std::move(history.damage);  // Load may have noted some
+  active_since_ = std::move(history.active_since);
+  marks_ = std::move(history.marks);
 }
 
-std::string KeyLedger::Format() const {
-  std::string text = LabelsLine(labels_);
-  // This line keeps the file from being empty, which had_history() depends on.
-  if (has_seen_record_ || had_history_) text += "orders 0 0\n";
-  if (consent_ && labels_.OpenLeaks().contains(consent_->leak)) {
-    absl::StrAppend(&text, "lock-out ", consent_->leak.serial, " ", consent_->leak.random, " ",
-                    absl::StrJoin(consent_->lock_out, " "), "\n");
-  }
-  if (row_key_) absl::StrAppend(&text, "row ", ToString(row_key_->id), " ", row_key_->orders, "\n");
-  for (const auto& [name, row] : evicted_rows_) {
-    absl::StrAppend(&text, "evicted-row ", name, " ", row.removal, " ", row.since_ms,
-                    row.has_written ? " 1\n" : " 0\n");
-  }
-  for (const auto& [name, at_ms] : shared_rows_) {
-    absl::StrAppend(&text, "shared-row ", name, " ", at_ms, "\n");
-  }
-  if (has_own_row_) text += "own-row\n";
-  if (has_other_program_) text += "other-program\n";
-  if (has_record_) text += "has-record\n";
-  if (has_lost_record_) text += "lost-record\n";
-  if (!damage_.empty() && is_damage_stored_) absl::StrAppend(&text, "damage ", damage_, "\n");
-  for (const auto& [id, since_ms] : active_since_) {
-    absl::StrAppend(&text, "active ", ToString(id), " ", since_ms, "\n");
-  }
-  return text + marks_.Text();
+KeyHistory KeyLedger::HistoryToStore() const {
+  const bool is_consent_open = consent_ && labels_.OpenLeaks().contains(consent_->leak);
+  return {.labels = labels_,
+          .has_run = has_seen_record_ || had_history_,
+          .consent = is_consent_open ? consent_ : std::nullopt,
+          .row_key = row_key_,
+          .evicted_rows = evicted_rows_,
+          .shared_rows = shared_rows_,
+          .has_own_row = has_own_row_,
+          .has_other_program = has_other_program_,
+          .has_record = has_record_,
+          .has_lost_record = has_lost_record_,
+          .damage = is_damage_stored_ ? damage_ : "",
+          .active_since = active_since_,
+          .marks = marks_};
 }
 
 KeyLedger::Unsaved KeyLedger::CopyForSave() const {
@@ -618,7 +552,7 @@ KeyLedger::Unsaved KeyLedger::CopyForSave() const {
   // The count is read first, so a change between the two reads is saved again.
   const uint64_t changes = keyring_->lineage_changes();
   const LocalKeyring::Snapshot keys = keyring_->snapshot();
-  return {.text = Format(),
+  return {.text = FormatKeyHistory(HistoryToStore()),
           .lineage_changes = changes,
           .lineage = keys.lineage,
           .leak_digest = marks_.LeakDigest(),

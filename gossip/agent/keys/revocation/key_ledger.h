@@ -19,6 +19,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/agent/keys/keyring/local_keyring.h"
+#include "gossip/agent/keys/revocation/key_history.h"
 #include "gossip/agent/keys/revocation/key_labels.h"
 #include "gossip/agent/keys/revocation/key_marks.h"
 #include "gossip/base/mutex.h"
@@ -27,14 +28,8 @@
 
 namespace sotto {
 
-// The labels in this state directory; none if the file is missing or damaged.
-KeyLabels ReadStoredLabels(const std::string& state_dir);
-// KeyLedger::has_own_row, as stored in this state directory.
-bool ReadStoredOwnRow(const std::string& state_dir);
-// KeyLedger::has_other_program, as stored in this state directory.
-bool ReadStoredOtherProgram(const std::string& state_dir);
-// The key that this node last saw become active, as stored in this state directory.
-std::optional<KeyId> ReadStoredActiveKey(const std::string& state_dir);
+// The history in this state directory. It is empty if the file is missing or damaged.
+KeyHistory ReadKeyHistory(const std::string& state_dir);
 
 class KeyLedger {
  public:
@@ -109,12 +104,7 @@ class KeyLedger {
   std::map<std::string, int64_t> shared_rows() const;
   void SetSharedRows(std::map<std::string, int64_t> reports);
 
-  // The state of EvictedRows for one host.
-  struct EvictedRow {
-    uint64_t removal = 0;  // a hash of the host's removal in the cluster record
-    int64_t since_ms = 0;  // a row with a later time was written after the removal; 0: unknown
-    bool has_written = false;
-  };
+  using EvictedRow = KeyHistory::EvictedRow;
   std::map<std::string, EvictedRow> evicted_rows() const;
   void SetEvictedRows(std::map<std::string, EvictedRow> rows);
 
@@ -151,14 +141,6 @@ class KeyLedger {
   bool has_new_evictions() const;
 
  private:
-  struct Consent {
-    LeakId leak;
-    std::set<std::string> lock_out;
-  };
-  struct RowKey {
-    KeyId id;
-    uint64_t orders = 0;  // a hash of the orders that this node knew when it saw the key
-  };
   // What Save writes, and what the node may report once that is on disk.
   struct Unsaved {
     std::string text;
@@ -172,8 +154,8 @@ class KeyLedger {
   Unsaved CopyForSave() const;
   void Load();
   void CheckRecordFile();
-  void ParseStored(const std::string& line) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  std::string Format() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void Restore(KeyHistory history);
+  KeyHistory HistoryToStore() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   KeyMark VerdictIn(const NodeKeys& ring, KeyId id) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::set<KeyId> KeysFrom(KeyMark verdict, const LocalKeyring::Snapshot& keys) const
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -192,8 +174,8 @@ class KeyLedger {
   mutable Mutex mutex_ ABSL_ACQUIRED_AFTER(save_mutex_);  // taken before the keyring's
   KeyLabels labels_ ABSL_GUARDED_BY(mutex_);
   EvictionOrdersRef evictions_ ABSL_GUARDED_BY(mutex_) = std::make_shared<EvictionOrders>();
-  std::optional<Consent> consent_ ABSL_GUARDED_BY(mutex_);
-  std::optional<RowKey> row_key_ ABSL_GUARDED_BY(mutex_);
+  std::optional<KeyHistory::Consent> consent_ ABSL_GUARDED_BY(mutex_);
+  std::optional<KeyHistory::RowKey> row_key_ ABSL_GUARDED_BY(mutex_);
   std::set<KeyId> table_keys_ ABSL_GUARDED_BY(mutex_);
   KeyMarks marks_ ABSL_GUARDED_BY(mutex_);
   std::map<KeyId, int64_t> active_since_ ABSL_GUARDED_BY(mutex_);  // of keys in the ring

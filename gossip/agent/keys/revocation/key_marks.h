@@ -34,6 +34,7 @@ class KeyMarks {
     KeyId id;
     KeyMark mark = KeyMark::kNone;
     uint64_t number = 0;  // the key's number (key_lineage.h); decides which marks Trim drops
+    friend bool operator==(const Entry&, const Entry&) = default;
   };
   // "mark FINGERPRINT NUMBER LEVEL". Nothing if the line has another form.
   static std::optional<Entry> ParseLine(std::string_view line);
@@ -49,6 +50,8 @@ class KeyMarks {
   std::string Text() const;
   // A hash of the marks kLeaked and kDestroyed. Never 0.
   uint64_t LeakDigest() const;
+
+  friend bool operator==(const KeyMarks&, const KeyMarks&) = default;
 
  private:
   std::map<KeyId, Entry> entries_;
