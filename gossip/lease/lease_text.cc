@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/short_list.h"
 #include "sotto/coded_error.h"
 
 namespace sotto {
@@ -72,11 +72,7 @@ std::string DescribeVoterProblems(std::span<const lease::VoterStatus> voters) {
     const char* problem = WordsOf(voter.code).problem;
     if (problem != nullptr) problems.push_back(voter.name + " " + problem);
   }
-  if (problems.size() > kProblemsShown) {
-    problems[kProblemsShown] = absl::StrCat("and ", problems.size() - kProblemsShown, " more");
-    problems.resize(kProblemsShown + 1);
-  }
-  return absl::StrJoin(problems, ", ");
+  return ShortList(problems, kProblemsShown, ", and ");
 }
 
 VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::VoterStatus> voters,

@@ -21,6 +21,7 @@
 #include <utility>
 
 #include "gossip/agent/lease/boot_clock.h"
+#include "gossip/base/short_list.h"
 #include "gossip/base/subprocess.h"
 
 namespace sotto::cli {
@@ -61,15 +62,13 @@ std::vector<pid_t> Descendants(const std::vector<pid_t>& spared = {}) {
 
 std::string DescribeDescendants() {
   constexpr size_t kNamed = 30;
-  const std::vector<pid_t> tree = Descendants();
-  std::string text;
-  for (size_t i = 0; i < std::min(tree.size(), kNamed); ++i) {
+  std::vector<std::string> processes;
+  for (const pid_t pid : Descendants()) {
     std::string name;
-    std::getline(std::ifstream("/proc/" + std::to_string(tree[i]) + "/comm"), name);
-    text += (i == 0 ? "" : ", ") + name + " (" + std::to_string(tree[i]) + ")";
+    std::getline(std::ifstream("/proc/" + std::to_string(pid) + "/comm"), name);
+    processes.push_back(name + " (" + std::to_string(pid) + ")");
   }
-  if (tree.size() > kNamed) text += " and " + std::to_string(tree.size() - kNamed) + " more";
-  return text;
+  return ShortList(processes, kNamed);
 }
 
 // Signals the group, and the descendants of this process that have left it, such as those under

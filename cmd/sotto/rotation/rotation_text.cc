@@ -9,6 +9,7 @@
 
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/base/short_list.h"
 #include "gossip/server/codes/codes.h"
 #include "sotto/coded_error.h"
 
@@ -24,13 +25,8 @@ constexpr double kFreshS = 3;     // what is known is as good as said now
 
 std::string Number(uint64_t number) { return std::to_string(number); }
 
-std::string JoinNames(std::vector<std::string> names) {
-  if (names.size() > kNamesMax) {
-    const size_t rest = names.size() - kNamesMax + 1;
-    names.resize(kNamesMax - 1);
-    names.push_back(Number(rest) + " more");
-  }
-  return JoinWords(names);
+std::string JoinNames(const std::vector<std::string>& names) {
+  return names.size() > kNamesMax ? ShortList(names, kNamesMax - 1) : JoinWords(names);
 }
 
 std::string Is(size_t count) { return count == 1 ? " is " : " are "; }

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "gossip/base/short_list.h"
 
 namespace sotto {
 namespace {
@@ -52,9 +52,7 @@ std::string EventPhrase(const std::string& event) {
 
 std::string ReportersOf(const api::Event& event) {
   if (event.by.empty()) return "";
-  const size_t shown = std::min(event.by.size(), kReportersShownMax);
-  std::string names = absl::StrJoin(event.by.begin(), event.by.begin() + shown, ", ");
-  if (shown < event.by.size()) absl::StrAppend(&names, " and ", event.by.size() - shown, " more");
+  const std::string names = ShortList(event.by, kReportersShownMax);
   const bool is_report = event.event == "suspected" || event.event == "died";
   return absl::StrCat(is_report ? " (reported by " : " (by ", names, ")");
 }

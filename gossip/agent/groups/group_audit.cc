@@ -8,13 +8,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "crypto/pki/admission_entries.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/agent/certs/issuer_list.h"
 #include "gossip/agent/enroll/replacement.h"
 #include "gossip/agent/events/change_report.h"
 #include "gossip/agent/findings/daemon.h"
+#include "gossip/base/short_list.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 
@@ -58,10 +58,7 @@ GroupAudit::Names MembersWithoutRule(const NodeView& view) {
 void NoteNotEnforced(const FindingCase<1>& finding, const std::vector<std::string>& members,
                      std::vector<HealthNote>* notes) {
   if (members.empty()) return;
-  const size_t shown = std::min(members.size(), kAuditNamesShownMax);
-  std::string list = absl::StrJoin(std::span(members).first(shown), ", ");
-  if (shown < members.size()) absl::StrAppend(&list, ", and ", members.size() - shown, " more");
-  notes->push_back(finding.NoteAbout(members, list));
+  notes->push_back(finding.NoteAbout(members, ShortList(members, kAuditNamesShownMax, ", and ")));
 }
 
 GroupAudit::GroupAudit(CertContext context, TokenDesk* tokens, std::function<Names()> lock_voters,

@@ -4,17 +4,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
+#include "gossip/base/short_list.h"
 #include "sotto/coded_error.h"
 #include "sotto/error_codes.h"
 
 namespace sotto {
 
 std::string NameList(const std::vector<std::string>& names) {
-  constexpr std::ptrdiff_t kShownMax = 5;
-  if (std::ssize(names) <= kShownMax) return absl::StrJoin(names, ", ");
-  return absl::StrCat(absl::StrJoin(names.begin(), names.begin() + kShownMax, ", "), " and ",
-                      std::ssize(names) - kShownMax, " more");
+  return ShortList(names, /*shown=*/5);
 }
 
 Unmet KeyStillInUse(const std::string& key, bool has_leaked, std::vector<std::string> waits_for,

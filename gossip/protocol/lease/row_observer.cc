@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "gossip/base/short_list.h"
+
 namespace sotto::lease {
 namespace {
 
@@ -32,15 +34,6 @@ static_assert(kFloorLead < kFreeRowLifetime, "the floor must stay behind the dat
 bool IsServerRowWithin(Duration age, const RowSnapshot& snapshot) {
   const int64_t age_ms = snapshot.now_ms - snapshot.server.acquired_ms;
   return age_ms < age.millis() && -age_ms < age.millis();
-}
-
-std::string ShortNameList(const std::vector<std::string>& names) {
-  std::string text;
-  for (size_t i = 0; i < std::min(names.size(), kRowNamesShown); ++i) {
-    text += (i == 0 ? "" : ", ") + names[i];
-  }
-  if (names.size() <= kRowNamesShown) return text;
-  return text + " and " + std::to_string(names.size() - kRowNamesShown) + " more";
 }
 
 }  // namespace
@@ -135,7 +128,7 @@ std::string RowObserver::DescribeGate(Instant now) const {
     return "store.url leads to more than one writable server, so two nodes could get the same "
            "lock. Holders keep their locks. Stop the former primary, or make it read-only. These "
            "accept writes: " +
-           ShortNameList(last_.conflicting_servers);
+           ShortList(last_.conflicting_servers, kRowNamesShown);
   }
   if (last_.lacks_key) {
     return "the table ClusterKeyHistory lacks its primary key, so two nodes could get the same "
@@ -152,7 +145,7 @@ std::string RowObserver::DescribeGate(Instant now) const {
   }
   return "this node has not confirmed yet that these members take their locks from this "
          "database: " +
-         ShortNameList(awaited_) +
+         ShortList(awaited_, kRowNamesShown) +
          ". That takes a few seconds after a start. If it lasts, check that each one is reachable "
          "and has the same store.url and locks.granted_by = \"database\", or remove it";
 }

@@ -14,6 +14,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/rotation_text.h"
+#include "gossip/base/short_list.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "sotto/error_codes.h"
@@ -45,26 +46,16 @@ Field PartOfKnown(const char* name, const api::Response<std::vector<api::Key>>& 
 // "missing on: gw-6 (dead), gw-3 (KEK_MISSING)": the members that lack the key. Without `heard`,
 // the members with a separate database that did not answer, and so may lack it.
 std::string MissingText(const api::Key& row, bool heard) {
-  std::string text;
-  std::vector<api::MissingHolder> missing;
+  std::vector<std::string> missing;
   for (const api::MissingHolder& member : row.missing) {
-    if (member.heard == heard) missing.push_back(member);
+    if (member.heard != heard) continue;
+    const bool lives = member.state == "alive" || member.state == "suspect";
+    const std::string& reason = lives && !member.trouble.empty() ? member.trouble : member.state;
+    missing.push_back(member.name + " (" + (reason.empty() ? "down" : reason) + ")");
   }
-  const std::string head = heard ? "missing on: " : "may be missing on: ";
-  for (size_t i = 0; i < missing.size(); ++i) {
-    if (i + 1 >= kHolderNamesMax && missing.size() > kHolderNamesMax) {
-      return text + " and " + std::to_string(missing.size() - i) + " more";
-    }
-    const std::string trouble = missing[i].trouble;
-    const std::string state = missing[i].state;
-    const bool lives = state == "alive" || state == "suspect";
-    text += (i == 0 ? head : ", ") + missing[i].name + " (" +
-            (lives && !trouble.empty() ? trouble
-             : state.empty()           ? "down"
-                                       : state) +
-            ")";
-  }
-  return text;
+  if (missing.empty()) return "";
+  const size_t shown = missing.size() > kHolderNamesMax ? kHolderNamesMax - 1 : kHolderNamesMax;
+  return (heard ? "missing on: " : "may be missing on: ") + ShortList(missing, shown);
 }
 
 // Whether another member uses this node's database.

@@ -19,6 +19,7 @@
 #include "cmd/sotto/rotation/key_calls.h"
 #include "cmd/sotto/rotation/rotation.h"
 #include "cmd/sotto/rotation/rotation_text.h"
+#include "gossip/base/short_list.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "sotto/coded_error.h"
@@ -263,15 +264,10 @@ std::vector<std::string> Pending(const KeyStatus& status, bool is_json) {
   std::vector<std::string> pending;
   const auto wait = [&](Step step, const KeyName& key, const char* verb) {
     const RotationProgress progress = ProgressOf(status, step, key.generation, {});
-    std::vector<std::string> names = progress.NamesOf(NodeProgress::Kind::kWaiting);
-    if (names.size() > kHolderNamesMax) {
-      const size_t rest = names.size() - kHolderNamesMax;
-      names.resize(kHolderNamesMax);
-      names.push_back(std::to_string(rest) + " more");
-    }
-    if (!names.empty()) {
-      pending.push_back(JoinWords(names) + " to " + verb + " " + name_of(key));
-    }
+    const std::vector<std::string> names = progress.NamesOf(NodeProgress::Kind::kWaiting);
+    const std::string who =
+        names.size() > kHolderNamesMax ? ShortList(names, kHolderNamesMax) : JoinWords(names);
+    if (!names.empty()) pending.push_back(who + " to " + verb + " " + name_of(key));
     return names.empty();
   };
   if (!status.store.ok) {

@@ -13,6 +13,7 @@
 #include "cmd/sotto/commands/setup/token_text.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/base/short_list.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/config/check_places.h"
 #include "gossip/server/config/own_address.h"
@@ -189,11 +190,7 @@ std::string AddressChoiceText(const std::vector<std::string>& bind, const HostPl
   if (used.empty() || (used.size() == 1 && others.empty())) return {};
   std::string text = "This node listens on " + absl::StrJoin(used, " and ") + ".";
   if (others.empty()) return text + "\n";
-  if (others.size() > kOtherAddressesShown) {
-    others[kOtherAddressesShown] = absl::StrCat(others.size() - kOtherAddressesShown, " more");
-    others.resize(kOtherAddressesShown + 1);
-  }
-  return absl::StrCat(text, " The host also has ", absl::StrJoin(others, ", "),
+  return absl::StrCat(text, " The host also has ", ShortList(others, kOtherAddressesShown, ", "),
                       ".\nTo use another address, set gossip.bind in ", place.config,
                       " (the option --bind sets it on a new host).\n");
 }
