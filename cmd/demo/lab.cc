@@ -14,10 +14,10 @@
 #include <iterator>
 #include <set>
 #include <system_error>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
@@ -339,12 +339,11 @@ std::map<std::string, std::string> Lab::StatesAt(int node) const {
 std::string Lab::LogOf(int node) const { return TextOfFile(File(node, "log")); }
 
 bool Lab::WaitUntil(Millis limit, const std::function<bool()>& condition) const {
-  const auto deadline = Clock::now() + limit;
-  while (true) {
-    if (condition()) return true;
-    if (Clock::now() >= deadline || (interrupted && interrupted())) return false;
-    std::this_thread::sleep_for(kPoll);
+  const Poller poller(limit, kPoll);
+  while (!condition()) {
+    if ((interrupted && interrupted()) || !poller.Wait()) return false;
   }
+  return true;
 }
 
 bool Lab::AllAgree(const std::vector<int>& observers, const std::vector<int>& alive) const {

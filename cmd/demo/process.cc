@@ -10,10 +10,10 @@
 #include <filesystem>
 #include <string_view>
 #include <system_error>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/subprocess.h"
 #include "sotto/coded_error.h"
 
@@ -97,10 +97,9 @@ void ChildProcess::Signal(int signal) {
 }
 
 std::optional<int> ChildProcess::Wait(std::chrono::milliseconds limit) {
-  const auto deadline = std::chrono::steady_clock::now() + limit;
+  const Poller poller(limit, kReapPoll);
   while (!Reap(false)) {
-    if (std::chrono::steady_clock::now() >= deadline) return std::nullopt;
-    std::this_thread::sleep_for(kReapPoll);
+    if (!poller.Wait()) return std::nullopt;
   }
   return exit_;
 }

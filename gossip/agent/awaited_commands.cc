@@ -1,12 +1,11 @@
 #include "gossip/agent/awaited_commands.h"
 
 #include <algorithm>
-#include <thread>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/agent/completion.h"
-#include "gossip/base/clock.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 
@@ -14,23 +13,7 @@ namespace sotto {
 namespace {
 
 constexpr char kLibraryActor[] = "library";
-
-// Paces the polls of one command.
-class CommandPoll {
- public:
-  explicit CommandPoll(std::chrono::milliseconds timeout) : timeout_(timeout) {}
-
-  // Returns false if the time is up.
-  bool Wait() const {
-    if ((SteadyNanos() - start_ns_) / 1'000'000 >= timeout_.count()) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    return true;
-  }
-
- private:
-  const std::chrono::milliseconds timeout_;
-  const int64_t start_ns_ = SteadyNanos();
-};
+constexpr std::chrono::milliseconds kCommandPollPause{100};
 
 std::vector<LiveMemberKeys> LiveMembersOf(const KeyOverview& overview) {
   std::vector<LiveMemberKeys> live;
@@ -42,8 +25,7 @@ std::vector<LiveMemberKeys> LiveMembersOf(const KeyOverview& overview) {
 }
 
 // The members activate the key themselves.
-absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation,
-                                      const CommandPoll& poll) {
+absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation, const Poller& poll) {
   while (true) {
     SOTTO_ASSIGN_OR_RETURN(const KeyOverview overview, keys.Keys(/*ask=*/true, /*removed=*/false));
     const auto used = std::ranges::find_if(overview.keys, &KeyRowView::seals_here);
@@ -67,7 +49,7 @@ absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation,
 // Asks the members again until the eviction has reached `goal`. A slow member may reveal an
 // admission that the eviction misses, and the order is then repeated. Returns whether it was.
 absl::StatusOr<bool> AwaitEviction(ClusterAdmin& admin, const std::string& name, EvictionStage goal,
-                                   const CommandPoll& poll, EvictOutcome* outcome) {
+                                   const Poller& poll, EvictOutcome* outcome) {
   bool was_repeated = false;
   while (true) {
     const auto [stage, waits_for] = JudgeEviction(*outcome);
@@ -83,7 +65,7 @@ absl::StatusOr<bool> AwaitEviction(ClusterAdmin& admin, const std::string& name,
   }
 }
 
-absl::Status ReplaceKeyOf(KeyAdmin& keys, const std::string& evicted, const CommandPoll& poll) {
+absl::Status ReplaceKeyOf(KeyAdmin& keys, const std::string& evicted, const Poller& poll) {
   const absl::StatusOr<PrepareOutcome> key = keys.ReplaceKey({.actor = kLibraryActor});
   const absl::Status status =
       key.ok() ? AwaitGeneration(keys, key->generation, poll).status() : key.status();
@@ -94,7 +76,7 @@ absl::Status ReplaceKeyOf(KeyAdmin& keys, const std::string& evicted, const Comm
 }  // namespace
 
 absl::StatusOr<KeyId> RotateAndWait(KeyAdmin& keys, std::chrono::milliseconds timeout) {
-  const CommandPoll poll(timeout);
+  const Poller poll(timeout, kCommandPollPause);
   SOTTO_ASSIGN_OR_RETURN(const PrepareOutcome key,
                          keys.PrepareKey({.actor = kLibraryActor, .automatic = true}));
   return AwaitGeneration(keys, key.generation, poll);
@@ -102,7 +84,7 @@ absl::StatusOr<KeyId> RotateAndWait(KeyAdmin& keys, std::chrono::milliseconds ti
 
 absl::StatusOr<EvictOutcome> EvictAndWait(ClusterAdmin& admin, const std::string& name,
                                           std::chrono::milliseconds timeout) {
-  const CommandPoll poll(timeout);
+  const Poller poll(timeout, kCommandPollPause);
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, admin.Evict({.name = name, .rekey = true}));
   SOTTO_RETURN_IF_ERROR(
       AwaitEviction(admin, name, EvictionStage::kRevokingTokens, poll, &outcome).status());

@@ -1,11 +1,11 @@
 #include "sotto/server.h"
 
-#include <thread>
 #include <utility>
 
 #include "crypto/openssl_check.h"
 #include "gossip/agent/hosts/first_contacts.h"
 #include "gossip/base/fork_watch.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/system_limits.h"
 #include "gossip/server/advice.h"
@@ -88,7 +88,7 @@ absl::Status Server::Ready() const {
 absl::Status Server::WaitReady(std::chrono::milliseconds timeout) const {
   SOTTO_RETURN_IF_ERROR(core_->fork().Check());
   const Node& node = core_->agent().node();
-  const auto start = std::chrono::steady_clock::now();
+  const Poller poller(timeout, std::chrono::milliseconds(20));
   while (true) {
     const Standing standing = node.View()->standing;
     absl::Status status = core_->Ready();
@@ -99,12 +99,10 @@ absl::Status Server::WaitReady(std::chrono::milliseconds timeout) const {
       return CodedError(absl::StatusCode::kCancelled, ErrorCode(status),
                         "the program was told to stop before the node was ready");
     }
-    const auto waited = std::chrono::steady_clock::now() - start;
-    if (std::chrono::floor<std::chrono::milliseconds>(waited) >= timeout) {
+    if (!poller.Wait()) {
       return CodedError(absl::StatusCode::kDeadlineExceeded, ErrorCode(status),
                         std::string(status.message()));
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
 }
 

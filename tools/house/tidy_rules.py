@@ -17,13 +17,13 @@ CODE = (".h", ".cc", ".proto", ".bzl", ".bazel", ".py", ".sh")
 
 # Where real time may be read and where a thread may sleep: the shell, the commands, and what tests
 # real daemons. Everything else takes time as a value.
-CLOCKS = ("gossip/base/clock.h", "gossip/network/", "gossip/node", "gossip/agent/",
-          "gossip/server/", "store/", "cmd/", "crypto/", "tools/", "tests/",
+CLOCKS = ("gossip/base/clock.h", "gossip/base/poller.h", "gossip/network/", "gossip/node",
+          "gossip/agent/", "gossip/server/", "store/", "cmd/", "crypto/", "tools/", "tests/",
           "docs/examples/forum/main.cc")
 CLOCKS_NOT = ("tests/gossip/protocol",)
 SLEEPS = ("tools/bench/", "cmd/", "gossip/agent/", "gossip/server/", "store/",
           "tests/gossip/agent/certs/issuer_rounds", "tests/e2e/", "tests/examples/",
-          "tests/support/wait.h")
+          "tests/support/wait.h", "gossip/base/poller.h", "tests/gossip/base/poller_test.cc")
 # OpenSSL's headers, beside crypto/*.cc and *_internal.h: what speaks TLS, hashes, or measures.
 OPENSSL = ("cmd/openssl_config.cc", "gossip/server/http/web_tls.cc",
            "gossip/network/stream_channel.cc", "gossip/server/services/check_tls.cc",
@@ -251,8 +251,9 @@ def _sources(path, text):
             r"|\bgettimeofday\s*\(|(?<![\w.>:])time\s*\((nullptr|NULL|0)?\)",
             "{} outside the allowlist of real time")
     if not _under(path, SLEEPS):
-        yield from _match_lines(code, r"\bsleep_(for|until)\s*\(|\bu?sleep\s*\(|\bnanosleep\s*\(",
-                                "{}: wait for a condition with a deadline")
+        yield from _match_lines(
+            code, r"\bsleep_(for|until)\s*\(|\bu?sleep\s*\(|\bnanosleep\s*\(|\bPoller\b",
+            "{}: wait for a condition with a deadline")
     if _under(path, _PRODUCT):
         yield from _match_lines(code, _RTTI_WORDS, "{} needs RTTI; sotto must build without it")
     if path.endswith(".h"):

@@ -7,10 +7,10 @@
 
 #include <chrono>
 #include <cstring>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/subprocess.h"
 
 namespace sotto::cli {
@@ -41,15 +41,14 @@ std::string RunTimedCommand(const std::vector<std::string>& argv, double limit_s
                        .group = SubprocessOptions::Group::kNewGroup,
                        .signals = SubprocessOptions::Signals::kResetAll});
   if (child.error != 0) return absl::StrCat("could not be started: ", std::strerror(child.error));
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::duration<double>(limit_s);
+  const Poller poller(std::chrono::duration<double>(limit_s), std::chrono::milliseconds(10));
   int status = 0;
   while (waitpid(child.pid, &status, WNOHANG) == 0) {
-    if (std::chrono::steady_clock::now() >= deadline) {
+    if (!poller.Wait()) {
       kill(-child.pid, SIGKILL);
       WaitForSubprocess(child.pid);
       return absl::StrCat("did not finish within ", limit_s, " s");
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   if (WIFSIGNALED(status)) return absl::StrCat("was killed by signal ", WTERMSIG(status));
   return WEXITSTATUS(status) == 0 ? "" : absl::StrCat("exited with status ", WEXITSTATUS(status));

@@ -35,6 +35,7 @@
 #include "gossip/agent/groups/member_rule_option.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_advice.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/subprocess.h"
 #include "gossip/server/config/config.h"
@@ -270,14 +271,13 @@ void AwaitRunningCommand(Context& context, const std::string& directory) {
   };
   if (!is_locked()) return;
   context.Note("Waiting for the command that is changing " + directory + ".");
-  const auto end = std::chrono::steady_clock::now() + kFinishWithin;
+  const Poller poller(kFinishWithin, std::chrono::milliseconds(50));
   while (is_locked()) {
-    if (std::chrono::steady_clock::now() >= end) {
+    if (!poller.Wait()) {
       context.err() << "warning: that command did not finish in time. If it ends with the "
                        "container, run it again.\n";
       return;
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
   }
   std::this_thread::sleep_for(kExitWithin);
 }

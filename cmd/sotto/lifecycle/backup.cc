@@ -10,7 +10,6 @@
 #include <fstream>
 #include <memory>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -29,6 +28,7 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/agent/settings.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/check_config.h"
@@ -156,7 +156,7 @@ absl::StatusOr<Archive> Snapshot(const ConfigResult& loaded, const HostPlace& pl
   // The service's user can edit the configuration, so it must not make root read other files.
   const ServiceUser as_service(loaded.config.node.state_dir);
   const absl::StatusOr<std::string> database = SqlitePath(loaded.config.store.url);
-  const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(timeout_s);
+  const Poller poller(std::chrono::duration<double>(timeout_s), kRetryPause);
   do {
     SOTTO_ASSIGN_OR_RETURN(Archive before, ReadFiles(loaded, place));
     std::string image;
@@ -168,8 +168,7 @@ absl::StatusOr<Archive> Snapshot(const ConfigResult& loaded, const HostPlace& pl
       if (database.ok()) before[EntryOf(StateFile::kDatabase)] = std::move(image);
       return before;
     }
-    std::this_thread::sleep_for(kRetryPause);
-  } while (std::chrono::steady_clock::now() < end);
+  } while (poller.Wait() && !poller.IsOver());
   return CodedError(absl::StatusCode::kUnavailable, codes::kBackupBusy,
                     "the node's files kept changing, so no backup was written");
 }

@@ -25,6 +25,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/escape.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/api/client/older_daemons.h"
@@ -162,17 +163,14 @@ class TopicPublisher {
   // Repeats the request only if sottod has not received it.
   absl::StatusOr<api::Response<api::Published>> Post(const std::string& batch) {
     const std::chrono::duration<double> patience(context_.TimeoutOr(FollowOptions::kAwaySeconds));
-    const auto deadline = std::chrono::steady_clock::now() + patience;
+    const Poller poller(patience, std::chrono::milliseconds(100));
     while (true) {
       if (watch_) watch_->KeepOpen();
       auto response = client_.Publish({topic_, /*batch=*/true}, batch);
       // The socket's directory gets its group only while sottod starts.
       const std::string code = ErrorCode(response.status());
       const bool is_away = code == codes::kDaemonUnreachable || code == codes::kDaemonForbidden;
-      if (!survives_restarts_ || !is_away || std::chrono::steady_clock::now() >= deadline) {
-        return response;
-      }
-      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+      if (!survives_restarts_ || !is_away || !poller.Wait()) return response;
     }
   }
 

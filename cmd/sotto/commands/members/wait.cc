@@ -5,7 +5,6 @@
 #include <chrono>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -18,6 +17,7 @@
 #include "cmd/sotto/progress.h"
 #include "cmd/sotto/run_lock_file.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/api/client/older_daemons.h"
@@ -211,15 +211,13 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
 }
 
 // The configuration names the socket, and a new container does not have that file yet.
-void AwaitConfiguration(Context& context, double timeout_s) {
+void AwaitConfiguration(Context& context, const Poller& poller) {
   const GlobalFlags& flags = context.flags();
-  const auto end = Clock::now() + std::chrono::duration<double>(timeout_s);
   const std::string text = "waiting for `sotto run` to join or create a cluster";
   Progress progress(context);
-  while (flags.target.empty() && IsAwaitingJoin(flags.config) &&
-         Clock::now() + kPollInterval < end) {
+  while (flags.target.empty() && IsAwaitingJoin(flags.config) && !poller.IsOver()) {
     progress.Update(text, {{"step", "wait"}, {"missing", json::array()}, {"text", text}});
-    std::this_thread::sleep_for(kPollInterval);
+    poller.Wait();
   }
 }
 
@@ -238,7 +236,9 @@ absl::StatusOr<int> RunWait(Context& context, const WaitFlags& flags) {
   const double timeout_s = context.TimeoutOr(60);
   const auto begin = Clock::now();
   const auto elapsed = [&] { return std::chrono::duration<double>(Clock::now() - begin).count(); };
-  AwaitConfiguration(context, timeout_s);
+  // The last poll must start before the timeout.
+  const Poller poller(std::chrono::duration<double>(timeout_s) - kPollInterval, kPollInterval);
+  AwaitConfiguration(context, poller);
   SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
   Progress progress(context);
   Views views;
@@ -278,11 +278,10 @@ absl::StatusOr<int> RunWait(Context& context, const WaitFlags& flags) {
     json::array missing;
     for (const std::string& phrase : standing.missing) missing.emplace_back(phrase);
     progress.Update(text, {{"step", "wait"}, {"missing", std::move(missing)}, {"text", text}});
-    if (elapsed() + std::chrono::duration<double>(kPollInterval).count() > timeout_s) {
+    if (!poller.Wait()) {
       progress.End();
       return DeadlinePassed(context, flags, timeout_s, standing, failed);
     }
-    std::this_thread::sleep_for(kPollInterval);
   }
 }
 

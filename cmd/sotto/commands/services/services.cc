@@ -10,7 +10,6 @@
 #include <set>
 #include <span>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -25,6 +24,7 @@
 #include "cmd/sotto/verb.h"
 #include "cmd/sotto/vip/drain_warning.h"
 #include "gossip/base/number.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
@@ -341,9 +341,8 @@ void AwaitCheckResults(Context& context, api::Response<Data>& response,
   const auto lacks_result = [](const api::LocalInstance& one) {
     return one.reason == "starting" && one.check != "ttl";
   };
-  while (std::ranges::any_of(instances, lacks_result) &&
-         std::chrono::steady_clock::now() + kPause - start < limit) {
-    std::this_thread::sleep_for(kPause);
+  const Poller poller(start + limit - kPause - std::chrono::steady_clock::now(), kPause);
+  while (std::ranges::any_of(instances, lacks_result) && poller.Wait()) {
     const auto local = CallStateRoute(context, api::kGetLocalServices);
     if (!local.ok()) return;  // the undrain itself has succeeded
     for (api::LocalInstance& instance : instances) {

@@ -7,12 +7,12 @@
 #include <cerrno>
 #include <chrono>
 #include <fstream>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/socket_address.h"
 #include "gossip/server/api/client/api_client.h"
 #include "sotto/coded_error.h"
@@ -124,14 +124,13 @@ absl::Status StopDaemon(const Config& config, const HostDaemon& daemon) {
     may_stop = kill(daemon.pid, SIGTERM) == 0 || errno == ESRCH;
     kill(daemon.pid, SIGCONT);
   }
-  const auto end = std::chrono::steady_clock::now() + kStopWithin;
+  const Poller poller(kStopWithin, std::chrono::milliseconds(20));
   while (IsRunning(daemon.pid) || NodeState::IsInUse(config.node.state_dir)) {
-    if (!may_stop || std::chrono::steady_clock::now() >= end) {
+    if (!may_stop || !poller.Wait()) {
       return WithAdvice(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                                    "cannot stop the sottod that uses " + config.node.state_dir),
                         {.fix = "Stop sottod, then run the same command again with --no-start."});
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   return absl::OkStatus();
 }

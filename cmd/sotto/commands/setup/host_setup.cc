@@ -14,7 +14,6 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -29,6 +28,7 @@
 #include "crypto/pki/certificate_request.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/subprocess.h"
 #include "gossip/server/api/client/api_client.h"
@@ -304,11 +304,11 @@ absl::Status StartHost(Context& context, const HostPlace& place) {
   SOTTO_ASSIGN_OR_RETURN(const std::string socket, place.socket.empty()
                                                        ? context.SocketPath()
                                                        : absl::StatusOr<std::string>(place.socket));
-  const auto end = std::chrono::steady_clock::now() + kStartWithin;
+  const Poller poller(kStartWithin, std::chrono::milliseconds(50));
   bool has_ended = false;
-  while (!has_ended && std::chrono::steady_clock::now() < end) {
+  while (!has_ended && !poller.IsOver()) {
     if (ApiClient(socket, 1).Call(api::kGetVersion).ok()) return absl::OkStatus();
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    poller.Wait();
     has_ended = child != 0 && waitpid(child, nullptr, WNOHANG) == child;
   }
   if (has_ended && !place.keeps_config) std::filesystem::remove(place.config);

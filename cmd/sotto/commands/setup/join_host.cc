@@ -7,7 +7,6 @@
 #include <csignal>
 #include <cstdio>
 #include <ostream>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -28,6 +27,7 @@
 #include "gossip/agent/enroll/host_store.h"
 #include "gossip/agent/enroll/join_client.h"
 #include "gossip/agent/enroll/token.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/address.h"
@@ -240,8 +240,8 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
 absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost& host) {
   if (!host.place.socket.empty()) context.flags().target = "unix:" + host.place.socket;
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
-  const auto end = std::chrono::steady_clock::now() + kMeetWithin;
-  while (std::chrono::steady_clock::now() < end) {
+  for (const Poller poller(kMeetWithin, std::chrono::milliseconds(100)); !poller.IsOver();
+       poller.Wait()) {
     const auto status = client.Call(api::kGetStatus);
     const auto members = client.Call(api::kGetMembers);
     if (status.ok() && members.ok()) {
@@ -255,7 +255,6 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
       const uint64_t agree = views.agree;
       if (alive.size() > 1 && agree > 0 && agree == views.known) return alive;
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
   std::string advice =
       "Open the gossip port (default: 7950) for UDP and TCP, then run `sotto status`.";

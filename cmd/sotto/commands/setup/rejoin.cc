@@ -8,7 +8,6 @@
 #include <chrono>
 #include <functional>
 #include <string_view>
-#include <thread>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -21,6 +20,7 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/agent/certs/issuer.h"
 #include "gossip/agent/lease/lease_service.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/server/api/client/api_client.h"
 #include "gossip/server/config/config.h"
@@ -76,13 +76,13 @@ bool ReachesIssuer(const Config& config) {
 bool AwaitMembership(const Config& config, std::chrono::seconds within) {
   const api::ApiClient client(config.admin.socket, 8);
   const auto end = std::chrono::steady_clock::now() + within;
-  while (std::chrono::steady_clock::now() < end) {
+  for (const Poller poller(within, std::chrono::milliseconds(250)); !poller.IsOver();
+       poller.Wait()) {
     if (const auto status = client.Call(api::kGetStatus); status.ok()) {
       if (ListsCode(status->data.notes, codes::kEvicted)) return false;
       const bool needs_issuer = MayHavePeerWithOtherSecrets(status->data);
       if (ReachesMemberOverTls(client, needs_issuer, end)) return true;
     }
-    std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
   return false;
 }
