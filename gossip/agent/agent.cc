@@ -149,8 +149,7 @@ absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
   SOTTO_RETURN_IF_ERROR(parts_->admin.CheckUnlimited("evict hosts"));
   const std::shared_ptr<const NodeView> view = node().View();
-  if (std::ranges::count(view->members, name, &MemberInfo::name) == 0 &&
-      !parts_->roster().Get()->Knows(name)) {
+  if (view->Find(name) == nullptr && !parts_->roster().Get()->Knows(name)) {
     return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                       "there is no member named " + name + "; nothing was changed");
   }

@@ -121,8 +121,8 @@ void DescribeLockVoters(const AgentParts& parts, AgentStatus* out) {
   out->voters = health.list.Names();
   for (const std::string& name : out->voters) {
     const auto polled = std::ranges::find(health.voters, name, &lease::VoterStatus::name);
-    const auto member = std::ranges::find(out->view->members, name, &MemberInfo::name);
-    const bool is_down = member != out->view->members.end() && !IsLiving(member->state);
+    const MemberInfo* member = out->view->Find(name);
+    const bool is_down = member != nullptr && !IsLiving(member->state);
     const bool fails_polls =
         polled != health.voters.end() && (polled->code == lease::ReplyCode::kSilent ||
                                           polled->code == lease::ReplyCode::kDiskFailed);

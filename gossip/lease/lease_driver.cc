@@ -42,8 +42,8 @@ absl::Status CheckGoneVoters(const VoterChange& change, const NodeView& view) {
     return InvalidLock("only a reset can skip voters that are gone");
   }
   for (const std::string& name : change.gone) {
-    const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
-    if (member == view.members.end()) continue;
+    const MemberInfo* member = view.Find(name);
+    if (member == nullptr) continue;
     if (member->state == MemberState::kAlive) {
       return InvalidLock(name + " is not gone: it is alive");
     }
@@ -73,8 +73,8 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
                       "the voters were not changed: this node has not reached its cluster yet");
   }
   for (const std::string& name : change.voters) {
-    const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
-    if (member == view.members.end()) return MemberUnknownError(name);
+    const MemberInfo* member = view.Find(name);
+    if (member == nullptr) return MemberUnknownError(name);
     if (IsLimitedMember(view, *member)) {
       return InvalidLock(name + " cannot vote, because its group is limited. Name another host");
     }

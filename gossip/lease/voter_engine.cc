@@ -51,9 +51,8 @@ class VoterEngine final : public LeaseEngine {
     if (host_.unix_ms) machine_.set_time_of_day(host_.unix_ms);
     machine_.set_round_trips([this](const std::string& name) {
       const std::shared_ptr<const NodeView> view = host_.view();
-      const auto member = std::ranges::lower_bound(view->members, name, {}, &MemberInfo::name);
-      return member != view->members.end() && member->name == name ? member->round_trip
-                                                                   : Duration();
+      const MemberInfo* member = view->Find(name);
+      return member != nullptr ? member->round_trip : Duration();
     });
   }
 

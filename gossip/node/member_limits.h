@@ -4,7 +4,6 @@
 #ifndef SOTTO_GOSSIP_NODE_MEMBER_LIMITS_H_
 #define SOTTO_GOSSIP_NODE_MEMBER_LIMITS_H_
 
-#include <algorithm>
 #include <string>
 
 #include "sotto/node.h"
@@ -18,8 +17,8 @@ inline bool IsLimitedMember(const NodeView& view, const MemberInfo& member) {
 
 // A view can lag behind a join, so an unlisted name counts as limited if the cluster has rules.
 inline bool MayBeLimited(const NodeView& view, const std::string& name) {
-  const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
-  if (member == view.members.end() || member->name != name) return !view.rules.empty();
+  const MemberInfo* member = view.Find(name);
+  if (member == nullptr) return !view.rules.empty();
   return IsLimitedMember(view, *member);
 }
 

@@ -66,8 +66,8 @@ IssuerFacts IssuerService::ContactFacts() const {
   facts.trust = env_.Trust();
   const std::shared_ptr<const NodeView> view = env_.View();
   for (const IssuerEntry& issuer : Issuers(facts.trust->record())) {
-    const auto member = std::ranges::lower_bound(view->members, issuer.name, {}, &MemberInfo::name);
-    if (member == view->members.end() || member->name != issuer.name) continue;
+    const MemberInfo* member = view->Find(issuer.name);
+    if (member == nullptr) continue;
     facts.members[issuer.name].state = member->state;
   }
   facts.now_unix_s = env_.UnixS();
@@ -85,8 +85,8 @@ IssuerFacts IssuerService::Facts() const {
   certificates[context_.name] = keeper_.InUse()->certificate();
   const Instant now = env_.Now();
   for (const auto& [name, certificate] : certificates) {
-    const auto member = std::ranges::lower_bound(view->members, name, {}, &MemberInfo::name);
-    if (member == view->members.end() || member->name != name) continue;
+    const MemberInfo* member = view->Find(name);
+    if (member == nullptr) continue;
     facts.members[name] = {member->state, certificate, (now - member->since).millis() / 1'000};
   }
   facts.cluster = context_.cluster;

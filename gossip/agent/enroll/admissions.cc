@@ -245,8 +245,8 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
   const std::string& name = applicant.guest.name;
   SOTTO_RETURN_IF_ERROR(CheckIssuedName(name));
   const std::shared_ptr<const NodeView> view = env_.View();
-  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
-  const bool is_known = member != view->members.end() && member->state != MemberState::kForgotten;
+  const MemberInfo* member = view->Find(name);
+  const bool is_known = member != nullptr && member->state != MemberState::kForgotten;
   if (is_known && member->is_self) {
     std::string message = absl::StrCat(name, " is the name of the inviting host");
     if (applicant.grant.is_for_name) {
@@ -282,7 +282,7 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
     NameFacts facts{applicant.guest,  applicant.grant, last,
                     applicant.in_use, std::nullopt,    DownState(name) == MemberState::kDead,
                     env_.UnixMs()};
-    if (member != view->members.end()) facts.state = member->state;
+    if (member != nullptr) facts.state = member->state;
     facts.admitted_ago_ms = AdmittedAgoMs(name);
     facts.is_cut_off = MayBeCutOff(*view, env_.EphemeralDelays());
     SOTTO_ASSIGN_OR_RETURN(const NameReuse reuse, PlanNameReuse(facts, trust->record()));
@@ -344,8 +344,7 @@ absl::StatusOr<GroupMark> Admissions::InheritedMark(const Applicant& applicant) 
   const bool is_retry = grant.former && grant.former->key_hash == applicant.guest.key_hash;
   former.needs_group = !applicant.has_files && !is_retry;
   const std::shared_ptr<const NodeView> view = env_.View();
-  former.is_remembered = grant.report.is_remembered ||
-                         std::ranges::count(view->members, name, &MemberInfo::name) > 0 ||
+  former.is_remembered = grant.report.is_remembered || view->Find(name) != nullptr ||
                          (options_.remembers && options_.remembers(name));
   return MarkOfFormerHost(former, env_.Trust()->record());
 }

@@ -61,8 +61,8 @@ absl::Status CheckClock(const AgentEnv& env) {
 // host that this node does not see, so its eviction must reach that far.
 int64_t UnseenAdmissionMarginMs(const AgentEnv& env, const std::string& name) {
   const std::shared_ptr<const NodeView> view = env.View();
-  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
-  if (member != view->members.end() && member->state == MemberState::kAlive) return 0;
+  const MemberInfo* member = view->Find(name);
+  if (member != nullptr && member->state == MemberState::kAlive) return 0;
   const std::vector<IssuerEntry> issuers = IssuerEntries(env.Trust()->record());
   const auto is_other = [&](const IssuerEntry& one) { return one.name != OwnNameIn(*view); };
   return std::ranges::any_of(issuers, is_other) ? kAdmissionMarginMs : 0;
@@ -253,9 +253,9 @@ absl::Status Evictor::Forget(const std::string& name) {
 
 absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
   const std::shared_ptr<const NodeView> view = env_.View();
-  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
+  const MemberInfo* member = view->Find(name);
   const bool is_alive =
-      member != view->members.end() && (member->is_self || member->state == MemberState::kAlive);
+      member != nullptr && (member->is_self || member->state == MemberState::kAlive);
   // A host that was reset is already forgotten, which must not fail the operator's command.
   absl::Status status = ForgetHost(env_, parts_, name, parts_.roster.Remembers(name));
   KnownHosts::Announced announced;

@@ -127,8 +127,7 @@ absl::StatusOr<GroupKeeper::Names> GroupKeeper::Spread(const std::string& line) 
   Names absent = roster_.Awaited();
   for (const auto& [name, dead_ms] : roster_.DeadBeforeStart()) absent.push_back(name);
   for (const std::string& name : absent) {
-    if (std::ranges::count(view->members, name, &MemberInfo::name) == 0)
-      unconfirmed.push_back(name);
+    if (view->Find(name) == nullptr) unconfirmed.push_back(name);
   }
   return unconfirmed;
 }

@@ -33,8 +33,8 @@ bool HasDatabaseLocks(const MemberInfo& member) {
 
 // Hints reuse two messages of the voters' protocol, which has other meanings for them.
 bool TakesLockHints(const NodeView& view, const std::string& name) {
-  const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
-  return member != view.members.end() && member->name == name && HasDatabaseLocks(*member);
+  const MemberInfo* member = view.Find(name);
+  return member != nullptr && HasDatabaseLocks(*member);
 }
 
 std::vector<std::string> LiveMembersWithoutSetting(const NodeView& view) {

@@ -1,6 +1,5 @@
 #include "gossip/server/leases/vip_conflicts.h"
 
-#include <algorithm>
 #include <optional>
 #include <set>
 #include <string>
@@ -44,13 +43,13 @@ std::vector<VipRival> FindVipRivals(const ClusterState& state, const NodeView& v
       if (lock == report.lock || !record.ParseFromString(bytes)) continue;
       const auto shared = absl::c_find_first_of(report.addresses, record.addresses());
       if (record.state() == VipCandidate::FAULT || shared == report.addresses.end()) continue;
-      const auto member = std::ranges::find(view.members, document->member, &MemberInfo::name);
+      const MemberInfo* member = view.Find(document->member);
       // A limited host must not be able to stop a lock that its rule does not name.
-      if (member == view.members.end() || !MayMemberHold(view, *member, report.lock)) continue;
+      if (member == nullptr || !MayMemberHold(view, *member, report.lock)) continue;
       std::set<std::string> devices = DevicesInSubnetOf(member->claims->addresses);
       // Two sites may hold the same address on purpose, as for anycast.
       if (devices.empty() && !member->is_self) continue;
-      rivals.push_back({&*member, lock, std::move(record), std::move(devices)});
+      rivals.push_back({member, lock, std::move(record), std::move(devices)});
     }
   }
   return rivals;

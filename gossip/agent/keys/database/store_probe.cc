@@ -137,8 +137,8 @@ bool StoreProbe::AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant 
 
 void StoreProbe::NoteLeaving(const std::string& name) {
   const std::shared_ptr<const NodeView> view = parts_.env.View();
-  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
-  if (member == view->members.end() || member->is_self) return;
+  const MemberInfo* member = view->Find(name);
+  if (member == nullptr || member->is_self) return;
   {
     const MutexLock lock(mutex_);
     leaving_[name] = member->incarnation.boot_number();
@@ -165,8 +165,8 @@ void StoreProbe::DropLeftRows(const KeyRows& rows, KeyTable& table) {
   // Replicas that stop together must not delete the cluster's last row.
   if (view->standing.leaving || view->standing.left) return;
   std::erase_if(leaving, [&](const auto& entry) {
-    const auto member = std::ranges::find(view->members, entry.first, &MemberInfo::name);
-    const bool is_listed = member != view->members.end();
+    const MemberInfo* member = view->Find(entry.first);
+    const bool is_listed = member != nullptr;
     if (is_listed && member->incarnation.boot_number() > entry.second) return true;  // restarted
     if (is_listed && IsLiving(member->state)) return false;
     const std::optional<const KeyMember*> row = rows.LookUpMember(entry.first);

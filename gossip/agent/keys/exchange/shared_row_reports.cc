@@ -38,8 +38,8 @@ void SharedRowReports::Describe(KeyClaim* claim) const {
 }
 
 bool SharedRowReports::Counts(const NodeView& view, const std::string& host) const {
-  const auto member = std::ranges::find(view.members, host, &MemberInfo::name);
-  if (member != view.members.end() && IsLimitedMember(view, *member)) return false;
+  const MemberInfo* member = view.Find(host);
+  if (member != nullptr && IsLimitedMember(view, *member)) return false;
   const std::optional<HostStatus> status = parts_.roster.StatusOf(host);
   if (status && status->kind == HostStatus::kForgotten) return false;
   return !IsRevoked(parts_.roster.FateOf(host)) && !parts_.roster.Get()->gone.contains(host);
