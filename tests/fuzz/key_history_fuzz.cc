@@ -57,8 +57,8 @@ void CheckRoundTrips(std::string_view bytes) {
   }
   const KeyQuery query = DecodeKeyQuery(bytes);
   SOTTO_CHECK(DecodeKeyQuery(EncodeKeyQuery(query)).hold == query.hold);
-  if (const std::optional<KeyClaim> claim = DecodeKeyClaim(bytes)) {
-    const std::optional<KeyClaim> again = DecodeKeyClaim(EncodeKeyClaim(*claim));
+  if (const std::optional<KeyClaim> claim = ParseKeyClaim(bytes)) {
+    const std::optional<KeyClaim> again = ParseKeyClaim(FormatKeyClaim(*claim));
     SOTTO_CHECK(again && again->held_id == claim->held_id);
     CheckAnswer(*claim);
   }

@@ -246,7 +246,7 @@ void CheckDeath(const SimNode& node, const Host& member, int64_t heard_ms) {
 
 void NoteClaim(SimNode& node, std::string_view claim) {
   if (!node.host().is_honest()) return;
-  const std::optional<KeyClaim> said = DecodeKeyClaim(claim);
+  const std::optional<KeyClaim> said = ParseKeyClaim(claim);
   if (!said) return node.world().Fail("a node's own claim cannot be decoded");
   Confirmed& confirmed = node.host().confirmed;
   if (!node.world().shared_database) confirmed.keys.insert(said->held_id);

@@ -64,7 +64,7 @@ std::string FalseClaim(SimNode& liar, const SimNode& asker, std::string_view tru
     claim.takes_keys = liar.world().rng.Chance(1, 2);
     claim.leak_digest = liar.world().rng.Below(2);
   }
-  return EncodeKeyClaim(claim);
+  return FormatKeyClaim(claim);
 }
 
 std::string FalseHistory(SimNode& liar) {

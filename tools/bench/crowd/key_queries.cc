@@ -46,7 +46,7 @@ void KeyQueries::Answer(Member& member, const Statement& query, Instant arrived)
   claim.sealing_id = member.ring.sealing()->id();
   claim.takes_keys = true;
   claim.leak_digest = leak_digest_;
-  queries_.Answer(member, query, arrived, EncodeKeyClaim(claim));
+  queries_.Answer(member, query, arrived, FormatKeyClaim(claim));
 }
 
 }  // namespace sotto::crowd

@@ -341,7 +341,7 @@ KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
 std::string KeyGossip::Claim(KeyId sealing, uint64_t key_drops) {
   KeyClaim claim = OwnClaim(sealing);
   claim.key_drops = key_drops;
-  return EncodeKeyClaim(claim);
+  return FormatKeyClaim(claim);
 }
 
 }  // namespace sotto

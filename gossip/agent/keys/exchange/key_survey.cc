@@ -186,7 +186,7 @@ int64_t KeySurvey::SinceLastAsk() const {
 }
 
 void KeySurvey::OnAnswer(uint64_t number, const std::string& member, const std::string& payload) {
-  const std::optional<KeyClaim> claim = DecodeKeyClaim(payload);
+  const std::optional<KeyClaim> claim = ParseKeyClaim(payload);
   // An empty answer comes from a program that manages its keys itself.
   if (!claim && !payload.empty()) return;
   parts_.sharing.NoteAnswer(member, claim ? &*claim : nullptr);

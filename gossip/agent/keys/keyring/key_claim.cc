@@ -43,7 +43,7 @@ bool IsCode(std::string_view text) {
 
 }  // namespace
 
-std::string EncodeKeyClaim(const KeyClaim& claim) {
+std::string FormatKeyClaim(const KeyClaim& claim) {
   std::vector<std::string> keks;
   for (const KekId& kek : claim.keks) {
     if (keks.size() < kClaimKeksMax) keks.push_back(ToString(kek));
@@ -59,7 +59,7 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
   if (claim.orders_digest != 0) {
     absl::StrAppend(&text, " ", std::string(kOrdersWord), claim.orders_digest);
   }
-  // A decoder reads every word without "=" as a host.
+  // The parser reads every word without "=" as a host.
   if (claim.has_schedule) text += *claim.has_schedule ? " schedule=on" : " schedule=off";
   if (claim.is_row_shared) text += *claim.is_row_shared ? " row=shared" : " row=own";
   const auto add_if_room = [&text](const std::string& word) {
@@ -71,7 +71,7 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
   return text;
 }
 
-std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
+std::optional<KeyClaim> ParseKeyClaim(std::string_view text) {
   if (text.size() > kKeyClaimBytesMax) return std::nullopt;
   const std::vector<std::string> words =
       absl::StrSplit(absl::string_view(text.data(), text.size()), ' ');

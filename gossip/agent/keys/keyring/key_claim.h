@@ -39,9 +39,9 @@ struct KeyClaim {
 };
 
 // One line of at most kKeyClaimBytesMax. It contains no secret.
-std::string EncodeKeyClaim(const KeyClaim& claim);
+std::string FormatKeyClaim(const KeyClaim& claim);
 // Nothing if the text is not of that form.
-std::optional<KeyClaim> DecodeKeyClaim(std::string_view text);
+std::optional<KeyClaim> ParseKeyClaim(std::string_view text);
 
 }  // namespace sotto
 

@@ -46,12 +46,12 @@ KeyClaim RandomClaim(uint64_t seed) {
 }
 
 TEST(KeyClaimTest, SurvivesItsText) {
-  EXPECT_TRUE(DecodeKeyClaim(EncodeKeyClaim(KeyClaim())) == KeyClaim());
+  EXPECT_TRUE(ParseKeyClaim(FormatKeyClaim(KeyClaim())) == KeyClaim());
   const SeedRange seeds = SeedsFromEnvironment(500);
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     const KeyClaim claim = RandomClaim(seed);
-    const std::string text = EncodeKeyClaim(claim);
-    ASSERT_TRUE(DecodeKeyClaim(text) == claim) << "SIM_SEED=" << seed << ": " << text;
+    const std::string text = FormatKeyClaim(claim);
+    ASSERT_TRUE(ParseKeyClaim(text) == claim) << "SIM_SEED=" << seed << ": " << text;
   }
 }
 
@@ -60,19 +60,19 @@ TEST(KeyClaimTest, TheLongestOneFits) {
   claim.held = claim.sealing = claim.key_drops = ~uint64_t{0};
   claim.trouble = std::string(48, 'T');
   claim.keks.assign(33, KekId());  // one more than is told
-  const std::string text = EncodeKeyClaim(claim);
+  const std::string text = FormatKeyClaim(claim);
   EXPECT_LE(text.size(), kKeyClaimBytesMax);
-  const auto back = DecodeKeyClaim(text);
+  const auto back = ParseKeyClaim(text);
   ASSERT_TRUE(back.has_value()) << text;
   EXPECT_EQ(back->keks.size(), 32u);
 }
 
 TEST(KeyClaimTest, NothingElseIsOne) {
   const std::string start = "keys1 1:00000001 1:00000001 0 - -", rest = " takes 1 0 -";
-  EXPECT_TRUE(DecodeKeyClaim(start + rest).has_value());
-  EXPECT_TRUE(DecodeKeyClaim(start + " takes").value().takes_keys);
-  EXPECT_FALSE(DecodeKeyClaim(start).has_value());
-  EXPECT_FALSE(DecodeKeyClaim("").has_value());
+  EXPECT_TRUE(ParseKeyClaim(start + rest).has_value());
+  EXPECT_TRUE(ParseKeyClaim(start + " takes").value().takes_keys);
+  EXPECT_FALSE(ParseKeyClaim(start).has_value());
+  EXPECT_FALSE(ParseKeyClaim("").has_value());
   for (const std::string& text :
        {std::string("keys1"), std::string("keys2 1:00000001 1:00000001 0 - -"),
         std::string("keys1 1 1:00000001 0 - -"), std::string("keys1 x:00000001 1:00000001 0 - -"),
@@ -82,7 +82,7 @@ TEST(KeyClaimTest, NothingElseIsOne) {
         std::string("keys1 1:00000001 1:00000001 0 - kek"),
         std::string("keys1 99999999999999999999:00000001 1:00000001 0 - -"),
         "keys1 1:00000001 1:00000001 0 " + std::string(600, 'A') + " -"}) {
-    EXPECT_FALSE(DecodeKeyClaim(text + rest).has_value()) << text;
+    EXPECT_FALSE(ParseKeyClaim(text + rest).has_value()) << text;
   }
 }
 

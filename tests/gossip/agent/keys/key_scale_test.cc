@@ -125,7 +125,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   }
   // The members from `first` to before `end` answer that they hold the key, and then a step runs.
   void Hold(KeyId key, size_t first, size_t end) {
-    const std::string claim = EncodeKeyClaim({.held = 2,
+    const std::string claim = FormatKeyClaim({.held = 2,
                                               .sealing = 1,
                                               .held_id = key,
                                               .sealing_id = Rows().keys[0].id,
@@ -302,7 +302,7 @@ TEST(KeysAtScale, AMemberClaimsAKeyOnlyAfterItIsInstalled) {
   const KeyId old = cluster.Rows().active()->id;
   const KeyId key = cluster.table().Prepare({}, {.actor = "test"}).value().id;
   KeyGossip& gossip = cluster.keys->gossip();
-  const auto claimed = [&] { return DecodeKeyClaim(gossip.Claim(old, 0)).value().held_id; };
+  const auto claimed = [&] { return ParseKeyClaim(gossip.Claim(old, 0)).value().held_id; };
   // The query arrives after the node has read the key, and before it installs the key.
   cluster.on_refresh = [&] {
     ASSERT_NE(cluster.keys->keyring().ring().Find(key), nullptr);
@@ -322,7 +322,7 @@ TEST(KeysAtScale, TheLastMemberToAnswerCanStillRefuseKeys) {
   cluster.Hold(cluster.Rows().active()->id, 1, kLarge - 1);
   SOTTO_EXPECT_OK(cluster.keys->CheckReach(cluster.Rows()));
   cluster.keys->parts().survey.OnAnswer(cluster.last_query, NameOf(kLarge - 1),
-                                        EncodeKeyClaim({.held = 1, .sealing = 1}));
+                                        FormatKeyClaim({.held = 1, .sealing = 1}));
   EXPECT_THAT(cluster.keys->CheckReach(cluster.Rows()), HasCode("STORE_NOT_SHARED"));
 }
 
@@ -448,7 +448,7 @@ TEST(KeysAtScale, ADelayedAnswerDoesNotReplaceTheMembersNewerRow) {
     cluster.now_ms += 100;
     survey.OnAnswer(
         query, NameOf(1),
-        EncodeKeyClaim({.held = 2, .sealing = 1, .held_id = key, .sealing_id = old_key}));
+        FormatKeyClaim({.held = 2, .sealing = 1, .held_id = key, .sealing_id = old_key}));
     survey.OnEnd(query);
     survey.RecordAnswers(cluster.Rows(), cluster.table());
     return cluster.Rows().FindMember(NameOf(1))->sealing;
@@ -470,7 +470,7 @@ void OrderWithoutConfirmation(LargeCluster& cluster) {
   cluster.now_ms += 1'000;
   cluster.keys->parts().survey.OnAnswer(
       cluster.last_query, NameOf(1),
-      EncodeKeyClaim(
+      FormatKeyClaim(
           {.held = 2, .sealing = 2, .held_id = key, .sealing_id = key, .takes_keys = true}));
   cluster.keys->parts().survey.OnEnd(cluster.last_query);
   cluster.keys->Step();
@@ -546,7 +546,7 @@ TEST(KeysAtScale, TheFirstMemberToAskEndsAnExpiryForTheOthers) {
   first.keys->Step();
   EXPECT_FALSE(first.IsOldKeyRemoved());
   const KeyId active = first.Rows().active()->id;
-  const std::string claim = EncodeKeyClaim(
+  const std::string claim = FormatKeyClaim(
       {.held = 2, .sealing = 2, .held_id = active, .sealing_id = active, .takes_keys = true});
   for (size_t rank = 1; rank < 300; ++rank)
     first.keys->parts().survey.OnAnswer(first.last_query, NameOf(rank), claim);

@@ -19,10 +19,10 @@ TEST(KeyWords, AFullAnswerKeepsItsPolicyAndPrefersDownHostsToARelayedReport) {
                  .is_row_shared = true,
                  .shared_row_host = "gw-1"};
   EXPECT_TRUE(
-      EncodeKeyClaim(claim).ends_with(" orders=5 schedule=off row=shared row shared=gw-1:0"));
-  EXPECT_EQ(DecodeKeyClaim(EncodeKeyClaim(claim)).value().down, claim.down);
+      FormatKeyClaim(claim).ends_with(" orders=5 schedule=off row=shared row shared=gw-1:0"));
+  EXPECT_EQ(ParseKeyClaim(FormatKeyClaim(claim)).value().down, claim.down);
   claim.down.assign(500, "n");
-  const KeyClaim full = DecodeKeyClaim(EncodeKeyClaim(claim)).value();
+  const KeyClaim full = ParseKeyClaim(FormatKeyClaim(claim)).value();
   EXPECT_EQ(full.has_schedule, false);
   EXPECT_EQ(full.is_row_shared, true);
   EXPECT_EQ(full.shared_row_host, "");
