@@ -100,7 +100,7 @@ class Postgres:
         self._dump = self._run(f"{self._programs}/pg_dump", *self._login, "--create", "app")
 
     def restore(self) -> None:
-        """Loads the last backup while logins are blocked, as docs/database-access.md advises."""
+        """Loads the last backup while logins are blocked, as docs/database.md advises."""
         self._sql("ALTER ROLE sotto NOLOGIN; DROP DATABASE app WITH (FORCE);\n"
                   f"{self._dump}\nALTER ROLE sotto LOGIN", "postgres")
 

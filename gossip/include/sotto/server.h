@@ -48,7 +48,7 @@ struct ServerOptions {
   // Each is "section.key=value", as for `sottod --set`. The CLI does not see these settings.
   std::vector<std::string> overrides{};
   // As `sottod --accept-rollback`. Set it for one start after the database was restored.
-  // Without it, the operator can set SOTTO_ACCEPT_ROLLBACK (docs/database-access.md).
+  // Without it, the operator can set SOTTO_ACCEPT_ROLLBACK (docs/database.md).
   bool accept_rollback = false;
 
   // As in AgentOptions. The configured handlers receive the same events and queries. The first

@@ -31,7 +31,7 @@ constexpr CodeInfo kRotationPages[] = {
      "(PostgreSQL) or `KILL USER 'ROLE'` (MariaDB). Restart any connection pooler or proxy, such "
      "as pgbouncer, after it has the changed login, because its clients stay connected. Then run "
      "`sotto evict NAME --access-removed` on an issuer, which changes the key again. Use one role "
-     "per host; see docs/database-access.md."},
+     "per host; see docs/database.md."},
     {"INTERRUPTED", "The command was interrupted before it finished.",
      "It received Ctrl-C or SIGTERM. Completed steps are not undone.",
      "Run the same command again. If a rotation has already activated its key, run `sotto keys "
@@ -152,7 +152,7 @@ constexpr CodeInfo kRotationPages[] = {
      "rotate`, and start the application again. To rotate automatically, move the cluster to its "
      "own database with "
      "`sotto store copy`. To leave the application's key unchanged, give the cluster its own row; "
-     "see docs/database-sharing.md."},
+     "see docs/database.md."},
 };
 
 }  // namespace
