@@ -229,7 +229,7 @@ void ExpectRecovery(World& world, EarlierChanges& changes) {
   }
   const char* violation = Recover(world);
   // A delayed datagram can bring back a list that every host had lost. That list conflicts with the
-  // new one, so the operator must reset again (docs/lock-voters.md).
+  // new one, so the operator must reset again (docs/locks.md).
   const VoterList& list = world.host(2).disk.list;
   const bool has_conflict = list.exists() && list.voters.empty();
   if (violation != nullptr && is_list_lost && has_conflict) violation = Recover(world);
