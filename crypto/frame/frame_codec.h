@@ -1,5 +1,5 @@
 // Datagrams to authenticated frames and back. docs/internals/protocol.md, Frames, has the layout,
-// the subkeys and the order of Open's checks; docs/security.md, Frames, the reasons.
+// the subkeys and the order of Open's checks; docs/reference/security.md, Frames, the reasons.
 //
 // Datagrams, hellos and streams draw from three spaces of sequences (decision 0003); on UDP a
 // stream's sequence is kBadCounter. A datagram's sequence belongs to the process, and rises hourly,

@@ -1,5 +1,5 @@
 // TLS as sotto speaks it between nodes: 1.3 only, both certificates verified, ALPN sotto-sync/1, no
-// tickets, no resumption, no SNI (docs/security.md, TLS between nodes, has the reasons).
+// tickets, no resumption, no SNI (docs/reference/security.md has the reasons).
 //
 // The context holds no policy of its own beyond TrustStore: the verify callback of each connection
 // calls TrustStore::Verify and keeps its status, so that a refusal has an exact code.

@@ -2,8 +2,8 @@
 //
 // Series with fixed labels exist from startup, at 0. Label values are fixed at compile time, except
 // for identifiers such as the key ID, the version, and member, lock and service names. Times are
-// timestamps, not ages, so that alerts still work while a process hangs. docs/monitoring.md lists
-// the metrics. Threads: pure functions.
+// timestamps, not ages, so that alerts still work while a process hangs.
+// docs/reference/monitoring.md lists the metrics. Threads: pure functions.
 #ifndef SOTTO_GOSSIP_SERVER_ADMIN_METRICS_H_
 #define SOTTO_GOSSIP_SERVER_ADMIN_METRICS_H_
 

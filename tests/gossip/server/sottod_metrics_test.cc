@@ -177,7 +177,8 @@ TEST(Monitoring, AlertsDashboardAndDocsMatchTheMetricFamilies) {
     EXPECT_GE(used.size(), 8u) << file;
     for (const std::string& name : used) EXPECT_TRUE(families.contains(name)) << file << name;
   }
-  EXPECT_EQ(families, MatchedNames(ReadFile("docs/monitoring.md"), "\n\\| `(sotto_\\w+)"));
+  EXPECT_EQ(families,
+            MatchedNames(ReadFile("docs/reference/monitoring.md"), "\n\\| `(sotto_\\w+)"));
 }
 
 }  // namespace
