@@ -1,4 +1,4 @@
-"""Tests of the checks for dead links and for commands that the programs do not accept."""
+"""Tests of the checks for dead links, long reading paths and commands that do not exist."""
 
 import os
 import sys
@@ -6,7 +6,7 @@ import unittest
 
 TOOLS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, TOOLS)
-from house import doc_commands, doc_links  # noqa: E402
+from house import doc_commands, doc_links, tidy_rules  # noqa: E402
 
 PAGES = {"docs/b.md": "# B\n## 2. Add `a.b`, now\n## Same\n## Same\n```\n# Comment\n```\n",
          "docs/b.png": ""}
@@ -36,6 +36,37 @@ class Links(unittest.TestCase):
     def test_a_page_named_in_the_source_must_exist(self) -> None:
         self.assertEqual(links('"See docs/b.md#same."', "cmd/a.cc"), [])
         self.assertEqual(len(links('"See docs/c.md."', "cmd/a.cc")), 1)
+
+
+class ReadingPaths(unittest.TestCase):
+    INDEX = ("## Hosts\n[Optional](long.md)\n1. [A](../A.md#a)\n2. [End](production.md)\n"
+             "## Embedded replicas\n1. [End](production.md)\n"
+             "## All guides\n1. [Long](long.md)\n")
+
+    def faults(self, index: str, checklist_words: int = 1000) -> list[tuple[int, str]]:
+        pages = {"A.md": "# A\n" + "a " * 10998, "docs/long.md": "a " * 20000,
+                 "docs/production.md": "a " * checklist_words}
+        found: list[tuple[int, str]] = tidy_rules.check(
+            "docs/README.md", index, exists=pages.__contains__, read=pages.__getitem__)
+        return [(line, message.partition(";")[0]) for line, message in found]
+
+    def test_only_the_listed_pages_count_and_may_reach_the_limit(self) -> None:
+        self.assertEqual(self.faults(self.INDEX), [])
+
+    def test_one_more_word_in_the_checklist_is_reported(self) -> None:
+        self.assertEqual(self.faults(self.INDEX, 1001),
+                         [(1, 'the reading path "Hosts" has 12001 words')])
+
+    def test_a_path_must_exist_and_end_with_the_checklist(self) -> None:
+        self.assertEqual(self.faults(self.INDEX.replace("## Hosts", "## Machines")),
+                         [(1, 'the reading path "Hosts" is missing')])
+        self.assertEqual(
+            self.faults(self.INDEX.replace("1. [End]", "[End]")),
+            [(5, 'the reading path "Embedded replicas" must end with docs/production.md')])
+
+    def test_a_missing_page_is_only_a_dead_link(self) -> None:
+        self.assertEqual(self.faults(self.INDEX.replace("../A.md#a", "gone.md")),
+                         [(3, "dead link to gone.md: no such file")])
 
 
 class Commands(unittest.TestCase):

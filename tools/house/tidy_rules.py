@@ -7,7 +7,7 @@ import os
 import re
 
 from house import (core_sources, doc_links, log_reads, message_searches, plain_mutexes,
-                   python_client, review_guide)
+                   python_client, reading_paths, review_guide)
 
 LINE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -314,6 +314,8 @@ def check(path, text, core=frozenset(), exists=os.path.exists, read=_read):
         findings += doc_links.check(path, text, exists, read)
     if path == "ARCHITECTURE.md":
         findings += _map(text, read)
+    if path == reading_paths.PATH:
+        findings += reading_paths.check(text, exists, read)
     if path == review_guide.PATH:
         findings += review_guide.check(text, read)
     for number, line in enumerate(text.split("\n"), 1):
