@@ -8,7 +8,7 @@
 
 namespace sotto {
 
-void ReachedAddresses::Watch(const std::string& member, const std::set<Endpoint>& addresses,
+void WatchedAddresses::Watch(const std::string& member, const std::set<Endpoint>& addresses,
                              const NodeView& view) {
   for (std::set<MemberAddress>* known : {&reached_, &unreached_}) {
     auto at = known->lower_bound({member, Endpoint()});
@@ -21,7 +21,7 @@ void ReachedAddresses::Watch(const std::string& member, const std::set<Endpoint>
   }
 }
 
-bool ReachedAddresses::Advance(const NodeView& view) {
+bool WatchedAddresses::Advance(const NodeView& view) {
   const size_t unreached = unreached_.size();
   auto next = unreached_.upper_bound(last_checked_);
   for (size_t checks = std::min(unreached, kChecksPerAdvance); checks > 0; --checks) {
@@ -33,7 +33,7 @@ bool ReachedAddresses::Advance(const NodeView& view) {
   return unreached_.size() != unreached;
 }
 
-bool ReachedAddresses::IsReached(const MemberAddress& address, const NodeView& view) const {
+bool WatchedAddresses::IsReached(const MemberAddress& address, const NodeView& view) const {
   const MemberInfo* member = view.Find(address.first);
   return (member != nullptr && member->reached_at == address.second) || reached_.contains(address);
 }

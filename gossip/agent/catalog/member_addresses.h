@@ -16,9 +16,9 @@
 
 namespace sotto {
 
-// The addresses at which this node has reached their members. A view has only the latest address,
-// and none from before a restart.
-class ReachedAddresses {
+// Remembers at which of the watched addresses this node has reached their members. A view has only
+// a member's latest address, and none from before a restart.
+class WatchedAddresses {
  public:
   using MemberAddress = std::pair<std::string, Endpoint>;
 

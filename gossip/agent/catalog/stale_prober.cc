@@ -53,7 +53,7 @@ bool IsServedByItsTags(const ServiceInstance& lost, const std::vector<ServiceIns
   return rule.Decide(MatchOf(lost)).served;
 }
 
-ReachedAddresses::MemberAddress MemberAddressOf(const ServiceInstance& instance) {
+WatchedAddresses::MemberAddress MemberAddressOf(const ServiceInstance& instance) {
   return {instance.member, {instance.endpoint.ip, 0}};
 }
 

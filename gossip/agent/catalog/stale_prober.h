@@ -96,7 +96,7 @@ class StaleProber final : public Reconciler {
   StalePolicy policy_;
   BackendProbes probes_;
   InstanceTracker tracker_;
-  ReachedAddresses reached_;  // of the instances whose checks need a probe of their own
+  WatchedAddresses reached_;  // of the instances whose checks need a probe of their own
   AddressOwners address_owners_;
   // The members and ids of the lost instances whose repeated checks this node has seen pass.
   std::set<std::pair<std::string, std::string>> passed_;

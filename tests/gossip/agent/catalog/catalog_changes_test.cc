@@ -279,9 +279,9 @@ TEST(CatalogChanges, ALoopbackAddressHasNoOwner) {
 }
 
 TEST(CatalogChanges, AStepChecksABoundedNumberOfUnreachedAddresses) {
-  constexpr size_t kMembers = 3 * ReachedAddresses::kChecksPerAdvance;
+  constexpr size_t kMembers = 3 * WatchedAddresses::kChecksPerAdvance;
   NodeView view;
-  ReachedAddresses reached;
+  WatchedAddresses reached;
   for (size_t i = 0; i < kMembers; ++i) view.members.push_back(MemberAt(i, IpOf(i)));
   for (size_t i = 0; i < kMembers; ++i) reached.Watch(NameOf(i), {IpOf(i)}, view);
   for (size_t i = 0; i < kMembers; ++i) view.members[i].reached_at = IpOf(i);
@@ -293,7 +293,7 @@ TEST(CatalogChanges, AStepChecksABoundedNumberOfUnreachedAddresses) {
   EXPECT_TRUE(reached.IsReached({NameOf(0), IpOf(0)}, view));
   for (size_t steps = 1; steps <= 3; ++steps) {
     EXPECT_TRUE(reached.Advance(view));
-    EXPECT_EQ(count_remembered(), steps * ReachedAddresses::kChecksPerAdvance);
+    EXPECT_EQ(count_remembered(), steps * WatchedAddresses::kChecksPerAdvance);
   }
   EXPECT_FALSE(reached.Advance(view));
   reached.Watch(NameOf(0), {IpOf(0), IpOf(1)}, {});
