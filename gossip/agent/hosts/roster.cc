@@ -22,16 +22,17 @@ constexpr size_t kLeftAddressesMax = 2;  // enough for a dual-stack host
 
 }  // namespace
 
-auto Roster::Unsettled() const {
-  using Entry = const std::pair<const std::string, Host>;
-  return unsettled_ |
-         std::views::filter([this](const std::string& name) { return hosts_.contains(name); }) |
-         std::views::transform(
-             [this](const std::string& name) -> Entry& { return *hosts_.find(name); });
+std::vector<std::pair<const std::string&, const Roster::Host&>> Roster::Unsettled() const {
+  std::vector<std::pair<const std::string&, const Host&>> hosts;
+  for (const std::string& name : unsettled_) {
+    const auto found = hosts_.find(name);
+    if (found != hosts_.end()) hosts.emplace_back(found->first, found->second);
+  }
+  return hosts;
 }
 
 void Roster::OnRecord(const ClusterRecord& record) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   histories_ = HistoriesOfNames(record);
   unsettled_.insert_range(std::views::keys(histories_));
   cursor_.Reset();  // the record also says who is ephemeral
@@ -39,12 +40,12 @@ void Roster::OnRecord(const ClusterRecord& record) {
 }
 
 HostFate Roster::FateOf(const std::string& name) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return FateLocked(name);
 }
 
 std::vector<std::string> Roster::NamesWith(HostFate fate) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, history] : histories_) {
     if (FateLocked(name) == fate) names.push_back(name);
@@ -63,27 +64,35 @@ HostFate Roster::FateLocked(const std::string& name) const {
 
 void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
                     const DelaysOf& delays_of) {
-  const std::lock_guard updating(update_mutex_);
-  std::unique_lock lock(mutex_);
-  // Another thread may have brought a newer view.
-  if (view.now < updated_) return;
+  const MutexLock updating(update_mutex_);
+  std::optional<Certificates> certificates = BeginUpdate(view);
+  if (!certificates) return;
+  // This runs without mutex_, because the node calls OnRecord while it holds its own lock.
+  for (auto& [name, admitted_ms] : certificates->admitted_ms) admitted_ms = admitted_at(name);
+  if (delays_of && !certificates->names.empty()) {
+    certificates->ephemeral_s = delays_of(certificates->names);
+  }
+  FinishUpdate(view, *certificates);
+}
+
+std::optional<Roster::Certificates> Roster::BeginUpdate(const NodeView& view) {
+  const MutexLock lock(mutex_);
+  if (view.now < updated_) return std::nullopt;
   unsettled_.insert_range(cursor_.NamesToVisit(view, std::views::keys(hosts_)));
   unsettled_.insert_range(std::views::keys(resetting_));
-  const auto names = std::ranges::to<std::vector>(unsettled_);
-  Certificates certificates;
-  for (const std::string& name : names) {
+  Certificates certificates{.names = std::ranges::to<std::vector>(unsettled_)};
+  for (const std::string& name : certificates.names) {
     if (!IsRevokedLocked(name) && !resetting_.contains(name)) continue;
     const MemberInfo* member = view.Find(name);
     if (member != nullptr && !member->is_self && member->state != MemberState::kForgotten) {
       certificates.admitted_ms[name] = 0;
     }
   }
-  // The node calls OnRecord while it holds its own lock.
-  lock.unlock();
-  for (auto& [name, admitted_ms] : certificates.admitted_ms) admitted_ms = admitted_at(name);
-  if (delays_of && !names.empty()) certificates.ephemeral_s = delays_of(names);
-  lock.lock();
+  return certificates;
+}
 
+void Roster::FinishUpdate(const NodeView& view, const Certificates& certificates) {
+  const MutexLock lock(mutex_);
   const auto before = std::tuple(has_met_member_, is_self_ephemeral_, std::exchange(gone_, {}));
   const int64_t elapsed_ms = has_met_member_ ? (view.now - updated_).millis() : 0;
   updated_ = view.now;
@@ -96,7 +105,9 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
   }
   MatchEarlyResets(view);
   ApplyResets(view, certificates.admitted_ms);
-  std::erase_if(newcomers_, [this](const auto& entry) { return !IsStillNew(entry.second); });
+  std::erase_if(newcomers_, [this](const auto& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return !IsStillNew(entry.second);
+  });
   for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
   std::erase_if(tombstones_,
                 [&](const auto& entry) { return entry.second.age_ms > options_.keep_dead_ms; });
@@ -106,7 +117,8 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
 // `member` is null if the member table lacks the name.
 void Roster::Visit(const std::string& name, const MemberInfo* member,
                    const Certificates& certificates, int64_t elapsed_ms) {
-  const auto counted_as = [&]() -> std::optional<std::tuple<State, bool, bool, bool>> {
+  const auto counted_as = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(
+                              mutex_) -> std::optional<std::tuple<State, bool, bool, bool>> {
     const auto found = hosts_.find(name);
     if (found == hosts_.end()) return std::nullopt;
     const Host& host = found->second;
@@ -167,12 +179,12 @@ bool Roster::Show(const MemberInfo& member, const Certificates& certificates) {
 }
 
 void Roster::NoteReset(const MemberInfo& member) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   resetting_[member.name] = {member.incarnation.boot_number(), member.claims->boot_id};
 }
 
 void Roster::NoteEarlyReset(const std::string& name, uint32_t boot, Instant now) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (early_resets_.size() < kEarlyResetsMax)
     early_resets_[name] = {boot, now + kEarlyResetLifetime};
 }
@@ -214,7 +226,7 @@ void Roster::ApplyResets(const NodeView& view, const std::map<std::string, int64
 }
 
 std::set<std::string> Roster::TakeResetHosts() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return std::exchange(reset_hosts_, {});
 }
 
@@ -272,7 +284,7 @@ void Roster::See(const MemberInfo& member, Host& host) {
 }
 
 void Roster::SetDeathListener(std::function<void()> listener) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   death_listener_ = std::move(listener);
 }
 
@@ -303,7 +315,7 @@ bool Roster::HasExpired(const Host& host) const {
 // A missing row changes nothing, because a process cannot change its database. A live host with an
 // outdated row may have moved to another database before it started.
 void Roster::NoteRows(std::map<std::string, bool> rows) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   rows_ = std::move(rows);
   for (const auto& [name, is_current] : rows_) {
     const auto found = hosts_.find(name);
@@ -315,31 +327,22 @@ void Roster::NoteRows(std::map<std::string, bool> rows) {
   }
 }
 
-template <typename Names, typename Predicate>
-Names Roster::NamesWhere(Predicate matches) const {
-  const std::lock_guard lock(mutex_);
-  Names names;
-  for (const auto& [name, host] : Unsettled()) {
-    if (matches(name, host)) names.insert(names.end(), name);
-  }
-  return names;
-}
-
 std::set<std::string> Roster::InDatabase(bool is_live) const {
-  const auto matches = [is_live](const std::string&, const Host& host) {
-    return (host.state == State::kLive) == is_live && host.row_boot == host.last_boot;
-  };
-  if (!is_live) return NamesWhere<std::set<std::string>>(matches);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::set<std::string> names;
-  for (const auto& [name, host] : hosts_) {
-    if (matches(name, host)) names.insert(names.end(), name);
-  }
+  const auto add_from = [&](const auto& hosts) {
+    for (const auto& [name, host] : hosts) {
+      const bool matches =
+          (host.state == State::kLive) == is_live && host.row_boot == host.last_boot;
+      if (matches) names.insert(names.end(), name);
+    }
+  };
+  is_live ? add_from(hosts_) : add_from(Unsettled());
   return names;
 }
 
 bool Roster::Forget(const std::string& name) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const bool was_newcomer = ForgetNewcomer(name);
   if (!hosts_.contains(name)) return was_newcomer;
   Host& host = Edit(name);
@@ -361,7 +364,7 @@ bool Roster::Remembers(const std::string& name) const {
 }
 
 std::vector<std::string> Roster::Forgotten() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::set<std::string> names;
   for (const auto& [name, tombstone] : tombstones_) names.insert(name);
   for (const auto& [name, host] : Unsettled()) {
@@ -371,7 +374,7 @@ std::vector<std::string> Roster::Forgotten() const {
 }
 
 Roster::CensusRef Roster::Get() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (census_) return census_;
   Census census;
   census.gone = gone_;
@@ -399,20 +402,27 @@ std::pair<size_t, size_t> Roster::Census::Voters() const {
 }
 
 std::vector<std::string> Roster::Down() const {
-  return NamesWhere<std::vector<std::string>>([this](const std::string& name, const Host& host) {
-    return !host.is_unverified && host.state <= State::kLeft && !host.is_ephemeral &&
-           !IsRevokedLocked(name);
-  });
+  const MutexLock lock(mutex_);
+  std::vector<std::string> names;
+  for (const auto& [name, host] : Unsettled()) {
+    if (!host.is_unverified && host.state <= State::kLeft && !host.is_ephemeral &&
+        !IsRevokedLocked(name))
+      names.push_back(name);
+  }
+  return names;
 }
 
 std::set<std::string> Roster::Inherited() const {
-  return NamesWhere<std::set<std::string>>([this](const std::string& name, const Host& host) {
-    return host.needs_key && !IsGone(name, host);
-  });
+  const MutexLock lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, host] : Unsettled()) {
+    if (host.needs_key && !IsGone(name, host)) names.insert(name);
+  }
+  return names;
 }
 
 std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::map<std::string, int64_t> dead;
   for (const auto& [name, host] : Unsettled()) {
     if (host.was_declared_dead && host.boot == 0 && host.state == State::kDead &&
@@ -424,13 +434,16 @@ std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
 }
 
 std::vector<std::string> Roster::Awaited() const {
-  return NamesWhere<std::vector<std::string>>([this](const std::string& name, const Host& host) {
-    return host.is_awaited && !IsRevokedLocked(name);
-  });
+  const MutexLock lock(mutex_);
+  std::vector<std::string> names;
+  for (const auto& [name, host] : Unsettled()) {
+    if (host.is_awaited && !IsRevokedLocked(name)) names.push_back(name);
+  }
+  return names;
 }
 
 std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirmed) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<std::string> dead;
   for (const auto& [name, unsettled] : Unsettled()) {
     if (!unsettled.is_awaited) continue;
@@ -445,17 +458,21 @@ std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirme
 }
 
 std::set<std::string> Roster::Unreported() const {
-  return NamesWhere<std::set<std::string>>(
-      [](const std::string&, const Host& host) { return host.is_awaited || host.is_unreported; });
+  const MutexLock lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, host] : Unsettled()) {
+    if (host.is_awaited || host.is_unreported) names.insert(name);
+  }
+  return names;
 }
 
 void Roster::MarkReported(const std::string& name) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (hosts_.contains(name)) Edit(name).is_unreported = false;
 }
 
 std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<std::pair<std::string, std::vector<Endpoint>>> departed;
   for (const auto& [name, host] : Unsettled()) {
     if (host.state == State::kLeft && !host.left_from.empty() && !IsRevokedLocked(name)) {
@@ -463,7 +480,9 @@ std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() co
     }
   }
   std::ranges::stable_sort(departed, {},
-                           [this](const auto& entry) { return hosts_.at(entry.first).absent_ms; });
+                           [this](const auto& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+                             return hosts_.at(entry.first).absent_ms;
+                           });
   return departed;
 }
 
@@ -477,7 +496,7 @@ std::optional<HostStatus> Roster::StatusOfHost(const std::string& name, const Ho
 }
 
 std::optional<HostStatus> Roster::StatusOf(const std::string& name) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (const auto tombstone = tombstones_.find(name); tombstone != tombstones_.end()) {
     return HostStatus{name, tombstone->second.boot, HostStatus::kForgotten,
                       tombstone->second.forgotten_unix_ms};
@@ -488,7 +507,7 @@ std::optional<HostStatus> Roster::StatusOf(const std::string& name) const {
 }
 
 std::vector<HostStatus> Roster::StatusesToCompare() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::vector<std::pair<int64_t, HostStatus>> by_age;
   for (const auto& [name, tombstone] : tombstones_) {
     by_age.push_back({tombstone.age_ms,
@@ -508,7 +527,7 @@ std::vector<HostStatus> Roster::StatusesToCompare() const {
 }
 
 bool Roster::Merge(const HostStatus& status) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found = hosts_.find(status.name);
   const auto newcomer = newcomers_.find(status.name);
   const bool forgets_newcomer = newcomer != newcomers_.end() &&
@@ -544,7 +563,7 @@ bool Roster::Merge(const HostStatus& status) {
 }
 
 bool Roster::AddUnverified(const HostStatus& status) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const std::string& name = status.name;
   const bool has_left = status.kind == HostStatus::kLeft && status.needs_key;
   if ((status.kind != HostStatus::kDead && !has_left) || status.boot == HostStatus::kAnyBoot ||
@@ -596,7 +615,7 @@ void Roster::AddNewcomer(const Newcomer& host) {
       !std::ranges::all_of(host.ca, absl::ascii_isgraph)) {
     return;
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (host.admitted_ms <= 0 || !IsStillNew(host)) return;
   Newcomer& stored = newcomers_[host.name];
   if (host.admitted_ms > stored.admitted_ms) stored = host;
@@ -606,7 +625,7 @@ void Roster::AddNewcomer(const Newcomer& host) {
 }
 
 std::vector<Roster::Newcomer> Roster::Newcomers() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   // Expired hosts stay stored, because the clock may be wrong.
   const int64_t oldest_ms = options_.unix_ms() - options_.keep_dead_ms;
   std::vector<Newcomer> hosts;

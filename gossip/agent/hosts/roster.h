@@ -18,7 +18,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -29,6 +28,7 @@
 #include "absl/status/status.h"
 #include "crypto/pki/admission_entries.h"
 #include "gossip/agent/hosts/roster_file.h"
+#include "gossip/base/mutex.h"
 #include "gossip/node/view_changes.h"
 #include "sotto/node.h"
 #include "sotto/options.h"
@@ -203,72 +203,87 @@ class Roster {
 
   using Tombstone = RosterFile::Tombstone;
 
-  // What an update reads from the members' certificates.
+  // The names that an update visits, and what it reads from their certificates.
   struct Certificates {
+    std::vector<std::string> names;
     std::map<std::string, int64_t> admitted_ms;
     std::map<std::string, int64_t> ephemeral_s;
   };
 
   // Call one of these before each change of a host. Edit adds a host that is missing.
-  void NoteEdit(const std::string& name);
-  Host& Edit(const std::string& name);
-  // The hosts of `unsettled_`, as pairs of a name and a host.
-  auto Unsettled() const;
-  // Searches only those hosts. It calls `matches` with the mutex held.
-  template <typename Names, typename Predicate>
-  Names NamesWhere(Predicate matches) const;
+  void NoteEdit(const std::string& name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  Host& Edit(const std::string& name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The hosts of `unsettled_`.
+  std::vector<std::pair<const std::string&, const Host&>> Unsettled() const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  void Load(const RosterFile& file);
+  void Load(const RosterFile& file) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   RosterFile::Host ToStored(const Host& host) const;
   // The file with only these hosts, whose names are sorted.
   template <typename Names>
-  RosterFile ToFile(const Names& names) const;
-  void ScheduleSave();
+  RosterFile ToFile(const Names& names) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ScheduleSave() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The whole file, if it must be written now.
+  std::optional<RosterFile> FileToSave(When when);
 
+  // Nothing if the roster has seen a newer view.
+  std::optional<Certificates> BeginUpdate(const NodeView& view);
+  void FinishUpdate(const NodeView& view, const Certificates& certificates);
   void Visit(const std::string& name, const MemberInfo* member, const Certificates& certificates,
-             int64_t elapsed_ms);
-  bool Show(const MemberInfo& member, const Certificates& certificates);
-  void DeclareDead(Host& host, int64_t dead_ms) const;
+             int64_t elapsed_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool Show(const MemberInfo& member, const Certificates& certificates)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void DeclareDead(Host& host, int64_t dead_ms) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   int64_t DeadMs(const Host& host) const;
   void AddTombstone(const std::string& name, const Host& host, uint32_t boot,
-                    int64_t forgotten_unix_ms);
-  std::optional<HostStatus> StatusOfHost(const std::string& name, const Host& host) const;
-  void See(const MemberInfo& member, Host& host);
-  void MatchEarlyResets(const NodeView& view);
-  void ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted);
-  bool IsGone(const std::string& name, const Host& host) const;
-  HostFate FateLocked(const std::string& name) const;
-  bool IsRevokedLocked(const std::string& name) const { return IsRevoked(FateLocked(name)); }
-  bool HasExpired(const Host& host) const;
-  bool IsStillNew(const Newcomer& host) const;
-  bool ForgetNewcomer(const std::string& name);
+                    int64_t forgotten_unix_ms) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<HostStatus> StatusOfHost(const std::string& name, const Host& host) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void See(const MemberInfo& member, Host& host) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void MatchEarlyResets(const NodeView& view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsGone(const std::string& name, const Host& host) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  HostFate FateLocked(const std::string& name) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsRevokedLocked(const std::string& name) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return IsRevoked(FateLocked(name));
+  }
+  bool HasExpired(const Host& host) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool IsStillNew(const Newcomer& host) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool ForgetNewcomer(const std::string& name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const Options options_;
   absl::Status damage_;
-  std::mutex update_mutex_;   // held during Update; before the node's lock
-  std::mutex save_mutex_;     // held during Save
-  mutable std::mutex mutex_;  // guards what follows
-  std::function<void()> death_listener_;
-  std::map<std::string, Host> hosts_;
+  Mutex update_mutex_;  // held during Update; before the node's lock
+  Mutex save_mutex_;    // held during Save
+  mutable Mutex mutex_;
+  std::function<void()> death_listener_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, Host> hosts_ ABSL_GUARDED_BY(mutex_);
   // The names that each update visits. Every other host is live, and alive in the last view.
-  std::set<std::string> unsettled_;
-  ViewCursor cursor_;
-  mutable CensusRef census_;  // null: it must be counted again
-  std::map<std::string, Tombstone> tombstones_;
-  std::map<std::string, NameHistory> histories_;  // of the names with a revocation
-  std::map<std::string, Newcomer> newcomers_;
-  std::map<std::string, bool> rows_;  // of the last NoteRows, for hosts that are met after it
-  std::set<std::string> gone_;
-  std::map<std::string, std::pair<uint32_t, BootId>> resetting_;      // with the boot number and id
-  std::map<std::string, std::pair<uint32_t, Instant>> early_resets_;  // boot number and expiry
-  std::set<std::string> reset_hosts_;
-  bool has_met_member_ = false;
-  bool is_self_ephemeral_ = false;
-  Instant updated_;
-  std::optional<Instant> first_updated_;
-  std::set<std::string> edited_;  // since the last ScheduleSave
-  RosterFile compared_;           // the file at that time, with only those hosts
-  Instant save_at_;               // never, while the disk is up to date
+  std::set<std::string> unsettled_ ABSL_GUARDED_BY(mutex_);
+  ViewCursor cursor_ ABSL_GUARDED_BY(mutex_);
+  // Null: the hosts must be counted again.
+  mutable CensusRef census_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, Tombstone> tombstones_ ABSL_GUARDED_BY(mutex_);
+  // Of the names with a revocation.
+  std::map<std::string, NameHistory> histories_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, Newcomer> newcomers_ ABSL_GUARDED_BY(mutex_);
+  // Of the last NoteRows, for hosts that are met after it.
+  std::map<std::string, bool> rows_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> gone_ ABSL_GUARDED_BY(mutex_);
+  // With the boot number and id.
+  std::map<std::string, std::pair<uint32_t, BootId>> resetting_ ABSL_GUARDED_BY(mutex_);
+  // With the boot number and the expiry.
+  std::map<std::string, std::pair<uint32_t, Instant>> early_resets_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> reset_hosts_ ABSL_GUARDED_BY(mutex_);
+  bool has_met_member_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_self_ephemeral_ ABSL_GUARDED_BY(mutex_) = false;
+  Instant updated_ ABSL_GUARDED_BY(mutex_);
+  std::optional<Instant> first_updated_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> edited_ ABSL_GUARDED_BY(mutex_);  // since the last ScheduleSave
+  RosterFile compared_ ABSL_GUARDED_BY(mutex_);  // the file at that time, with only those hosts
+  Instant save_at_ ABSL_GUARDED_BY(mutex_);      // never, while the disk is up to date
 };
 
 }  // namespace sotto

@@ -44,6 +44,7 @@ bool Roster::Exists(const std::string& state_dir) {
 }
 
 Roster::Roster(Options options) : options_(std::move(options)) {
+  const MutexLock lock(mutex_);
   if (!options_.state_dir.empty()) {
     const absl::StatusOr<std::string> body =
         StateDirectory(options_.state_dir).Read(StateFile::kRoster);
@@ -138,21 +139,25 @@ void Roster::ScheduleSave() {
 }
 
 bool Roster::IsSaveDue(Instant now) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return !options_.state_dir.empty() && save_at_ <= now;
 }
 
-absl::Status Roster::Save(When when) {
-  const std::lock_guard saving(save_mutex_);
-  std::unique_lock lock(mutex_);
+std::optional<RosterFile> Roster::FileToSave(When when) {
+  const MutexLock lock(mutex_);
   ScheduleSave();
-  if (options_.state_dir.empty() || save_at_ == Instant::Never()) return absl::OkStatus();
-  if (when == When::kIfDue && updated_ < save_at_) return absl::OkStatus();
-  const RosterFile file = ToFile(std::views::keys(hosts_));
-  lock.unlock();
+  if (options_.state_dir.empty() || save_at_ == Instant::Never()) return std::nullopt;
+  if (when == When::kIfDue && updated_ < save_at_) return std::nullopt;
+  return ToFile(std::views::keys(hosts_));
+}
+
+absl::Status Roster::Save(When when) {
+  const MutexLock saving(save_mutex_);
+  const std::optional<RosterFile> file = FileToSave(when);
+  if (!file) return absl::OkStatus();
   absl::Status status =
-      StateDirectory(options_.state_dir).Write(StateFile::kRoster, FormatRoster(file));
-  lock.lock();
+      StateDirectory(options_.state_dir).Write(StateFile::kRoster, FormatRoster(*file));
+  const MutexLock lock(mutex_);
   save_at_ = status.ok() ? Instant::Never() : Instant();
   return status;
 }

@@ -139,8 +139,7 @@ bool KeyOperations::AdmitReaders(KeyTable& table, Instant deadline, ClusterRows*
   absl::StatusOr<ClusterRows> now = table.Read();
   if (!now.ok()) return false;
   *rows = *std::move(now);
-  Roster::Census census;
-  parts_.hosts.Observe(*rows, &census).IgnoreError();  // the next step reports a failed write
+  parts_.hosts.Observe(*rows).IgnoreError();  // the next step reports a failed write
   return true;
 }
 
