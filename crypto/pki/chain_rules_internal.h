@@ -1,5 +1,5 @@
 // Verifies a certificate chain by OpenSSL's rules, whichever library is linked. BoringSSL's
-// verifier lacks some of these rules, so sotto applies them itself. docs/boringssl.md lists where
+// verifier lacks some of these rules, so sotto applies them itself. chain_table_test.cc shows where
 // the result is stricter than OpenSSL's. It must never be more lenient.
 //
 // Threads: any.

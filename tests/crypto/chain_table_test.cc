@@ -1,5 +1,5 @@
 // One table of certificate chains for both TLS libraries. The openssl program makes the files, so
-// they do not depend on the library under test. docs/boringssl.md explains the stricter rows.
+// they do not depend on the library under test.
 #include <gtest/gtest.h>
 
 #include <algorithm>

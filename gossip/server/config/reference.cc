@@ -87,7 +87,8 @@ std::vector<SettingPage> SettingPages() {
                      spec.reloadable});
   }
   pages.push_back(
-      {std::string(kServiceKey), "none", "tables: name, port, id, address, weight, labels, check",
+      {std::string(kServiceKey), "none",
+       "tables: name, port, id, address, weight, labels, tags, check",
        "services that this node offers; add one [[service]] section for each instance", true});
   pages.push_back(
       {std::string(kHandlerKey), "none", "tables: on, run, timeout, queue, batch, history",
