@@ -21,6 +21,18 @@ bool HasStopped(const MemberInfo& member) {
   return member.state == MemberState::kDead || member.state == MemberState::kLeft;
 }
 
+// False if DueToForget cannot return any of `stopped`. It needs no other member's certificate.
+bool MayForgetOneOf(const std::vector<const MemberInfo*>& stopped, const std::string& self,
+                    const AgentEnv& env) {
+  std::vector<std::string> names{self};
+  for (const MemberInfo* member : stopped) names.push_back(member->name);
+  std::map<std::string, int64_t> delays_s = env.EphemeralDelaysOf(names);
+  return delays_s[self] == 0 && std::ranges::any_of(stopped, [&](const MemberInfo* member) {
+           const int64_t delay_s = delays_s[member->name];
+           return delay_s > 0 && env.Now() - member->since >= Duration::Seconds(delay_s);
+         });
+}
+
 }  // namespace
 
 std::vector<std::string> DueToForget(const NodeView& view,
@@ -52,15 +64,11 @@ EphemeralReaper::EphemeralReaper(AgentEnv* env, std::set<std::string> absent, Fo
 
 std::vector<std::string> EphemeralReaper::Due() {
   const std::shared_ptr<const NodeView> view = env_.View();
-  std::vector<std::string> stopped;
-  for (const MemberInfo* member : NotAliveIn(*view)) {
-    if (HasStopped(*member)) stopped.push_back(member->name);
-  }
+  std::vector<const MemberInfo*> stopped = NotAliveIn(*view);
+  std::erase_if(stopped, [](const MemberInfo* member) { return !HasStopped(*member); });
   if (stopped.empty() || !env_.IsResponsive()) return {};
-  const auto is_permanent = [](const auto& delay) { return delay.second == 0; };
   const bool may_be_cut_off = view->standing.isolated || view->standing.minority;
-  if (!may_be_cut_off && std::ranges::all_of(env_.EphemeralDelaysOf(stopped), is_permanent))
-    return {};
+  if (!may_be_cut_off && !MayForgetOneOf(stopped, OwnNameIn(*view), env_)) return {};
   const std::map<std::string, int64_t> delays_s = env_.EphemeralDelays();
   if (MayBeCutOff(*view, delays_s)) cut_off_at_ = env_.Now();
   return DueToForget(*view, delays_s, env_.Now(), cut_off_at_);

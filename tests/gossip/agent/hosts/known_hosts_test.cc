@@ -51,7 +51,10 @@ class FakeNode : public AgentEnv {
   }
   bool IsResponsive() const override { return true; }
   TrustStoreRef Trust() const override { return nullptr; }
-  std::map<std::string, CertificateRef> MemberCertificates() const override { return {}; }
+  std::map<std::string, CertificateRef> MemberCertificates() const override {
+    ++certificate_scans;
+    return {};
+  }
   std::map<std::string, int64_t> EphemeralDelaysOf(const std::vector<std::string>&) const override {
     return delays_s;
   }
@@ -142,6 +145,7 @@ class FakeNode : public AgentEnv {
   Instant now = Instant() + Duration::Hours(1);
   std::map<std::string, MemberInfo> table;
   std::map<std::string, int64_t> delays_s;
+  mutable int certificate_scans = 0;
   std::vector<FakeNode*> peers;
   bool is_bare_node = false;
   bool drops_events = false;  // as a node that stops before its callbacks run
@@ -601,6 +605,23 @@ TEST_F(KnownHostsTest, TheReaperSparesAHostThatReturnsDuringAPass) {
   a_.See("e1", kAlive);
   EXPECT_FALSE(reaper.Step());
   EXPECT_THAT(reaped, ElementsAre("e2"));
+}
+
+TEST_F(KnownHostsTest, TheReaperReadsAllCertificatesOnlyWhenItMayForgetAHost) {
+  a_.delays_s = {{"e1", 60}};
+  for (const char* name : {"e1", "x"}) a_.See(name, kDead);
+  EphemeralReaper reaper(&a_, {}, [&](const std::string& name) { return a_.Forget(name); });
+  const auto scans_of_a_check = [&] {
+    a_.certificate_scans = 0;
+    reaper.IsDue();
+    return a_.certificate_scans;
+  };
+  a_.RunFor(59);
+  EXPECT_EQ(scans_of_a_check(), 0);
+  a_.RunFor(1);
+  EXPECT_EQ(scans_of_a_check(), 1);
+  a_.delays_s[a_.name] = 60;
+  EXPECT_EQ(scans_of_a_check(), 0) << "an ephemeral node forgets nobody";
 }
 
 TEST(ReconcilerRunner, AHungStepDelaysNoOtherAndLosesNoWakeUp) {
