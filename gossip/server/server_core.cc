@@ -16,6 +16,7 @@
 #include "gossip/network/system_limits.h"
 #include "gossip/node/leave_status.h"
 #include "gossip/node/node_internals.h"
+#include "gossip/node/view_changes.h"
 #include "gossip/server/admin/health.h"
 #include "gossip/server/admin/metrics.h"
 #include "gossip/server/program/version.h"
@@ -336,8 +337,7 @@ void ServerCore::Tick() {
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
   admin().ReportFindings(ListFindings(snapshot, notes));
   const std::string health(OverallHealth(notes));
-  const auto alive =
-      std::ranges::count(snapshot.view->members, MemberState::kAlive, &MemberInfo::state);
+  const size_t alive = snapshot.view->members.size() - NotAliveIn(*snapshot.view).size();
   const std::string summary =
       absl::StrCat(alive, " alive, key ", ToString(snapshot.view->sealing_key), ", ", health);
   if (std::exchange(summary_, summary) != summary) process_.OnSummaryChanged(summary);

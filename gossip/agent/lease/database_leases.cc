@@ -11,6 +11,7 @@
 #include "gossip/base/mutex.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
+#include "gossip/node/view_changes.h"
 #include "gossip/protocol/lease/row_machine.h"
 #include "gossip/wire/lease_codec.h"
 #include "sotto/coded_error.h"
@@ -123,7 +124,10 @@ class DatabaseLeases final : public LeaseEngine {
       AddOtherServers(reply->snapshot);
       machine_.OnReply(*std::move(reply));
       EraseVoterList();
-      without_setting_ = LiveMembersWithoutSetting(*host_.view());
+      if (const std::shared_ptr<const NodeView> view = host_.view(); !cursor_.IsAt(*view)) {
+        cursor_.Advance(*view);
+        without_setting_ = LiveMembersWithoutSetting(*view);
+      }
     }
     if (!servers_->IsPending()) machine_.OnServersAnswered();
     lease::RowMachine::Output output = machine_.Run();
@@ -254,6 +258,7 @@ class DatabaseLeases final : public LeaseEngine {
   bool had_list_;  // until this node has seen the database grant locks
   bool is_evicted_ = false;
   std::vector<std::string> without_setting_;  // at the last reply
+  ViewCursor cursor_;                         // of `without_setting_`
 
   Mutex mutex_;
   std::optional<lease::RowReply> reply_ ABSL_GUARDED_BY(mutex_);

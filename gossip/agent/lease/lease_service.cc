@@ -327,7 +327,10 @@ std::vector<HealthNote> LeaseService::Notes() const {
   if (health.list.voters.empty()) return notes;
   if (health.usage) notes.push_back(LockUsageNote(*health.usage));
   const Roster::CensusRef census = options_.roster->Get();
-  std::set<std::string> ephemeral = census->ephemeral;
+  std::set<std::string> ephemeral;
+  for (const std::string& voter : health.list.Names()) {
+    if (census->ephemeral.contains(voter)) ephemeral.insert(voter);
+  }
   if (census->is_self_ephemeral) ephemeral.insert(options_.name);
   // Only permanent members warn, because a cluster without any has no better list.
   if (lease::IsMajorityIn(health.list.Names(), ephemeral)) {
