@@ -85,11 +85,7 @@ void Catalog::Update(ClusterStateRef state, const std::shared_ptr<const NodeView
 void Catalog::ReadView(const std::shared_ptr<const NodeView>& view,
                        std::set<std::string>* members) {
   if (std::exchange(view_, view) == view) return;
-  if (const std::optional<std::vector<std::string>> changed = cursor_.Advance(*view)) {
-    return members->insert_range(*changed);
-  }
-  members->insert_range(std::views::keys(nodes_));
-  for (const MemberInfo& member : view->members) members->insert(member.name);
+  members->insert_range(cursor_.NamesToVisit(*view, std::views::keys(nodes_)));
 }
 
 void Catalog::ReadPresences(const std::string& service,
