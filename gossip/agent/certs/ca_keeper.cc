@@ -142,7 +142,7 @@ absl::Status CaKeeper::UpdateAwaited(const CaHosts& hosts) {
 }
 
 CaHosts CaKeeper::Hosts() {
-  // This list is read first, because a host moves from it to the census->
+  // This list is read first, because a host moves from it to the census.
   const std::vector<Roster::Newcomer> newcomers = admitted_.List();
   const Roster::CensusRef census = roster_.Get();
   CaHosts hosts;
