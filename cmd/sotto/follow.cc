@@ -3,10 +3,10 @@
 #include <charconv>
 #include <chrono>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "cmd/sotto/complaint.h"
+#include "gossip/base/poller.h"
 #include "gossip/server/api/client/told_events.h"
 
 namespace sotto::cli {
@@ -55,17 +55,16 @@ class Following {
   }
 
   bool CameBack(const absl::Status& why) {
-    const auto lost = Clock::now();
-    const double limit_s = context_.TimeoutOr(FollowOptions::kAwaySeconds);
+    const std::chrono::duration<double> patience(context_.TimeoutOr(FollowOptions::kAwaySeconds));
+    const Poller poller(patience, kLookInterval);
     context_.Note("note: " + std::string(why.message()) + "; waiting to reconnect");
-    while (!context_.ReaderGone()) {
-      std::this_thread::sleep_for(kLookInterval);
+    while (!context_.ReaderGone() && poller.Wait()) {
       const auto status = client_.Call(api::kGetStatus);
       if (status.ok()) {
         GoOn(status->data.up_s);
         return true;
       }
-      if (!MayPass(status.status()) || SecondsSince(lost) > limit_s) return false;
+      if (!MayPass(status.status())) return false;
     }
     return false;
   }

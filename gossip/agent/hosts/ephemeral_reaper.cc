@@ -86,8 +86,8 @@ bool EphemeralReaper::Step() {
     const std::string name = std::move(due_.back());
     due_.pop_back();
     const std::shared_ptr<const NodeView> view = env_.View();
-    const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
-    if (member != view->members.end() && HasStopped(*member)) Log(name, forget_(name));
+    const MemberInfo* member = view->Find(name);
+    if (member != nullptr && HasStopped(*member)) Log(name, forget_(name));
   }
   if (due_.empty() && AreAbsentDue()) ForgetOneAbsent();
   return !due_.empty() || AreAbsentDue();
@@ -101,7 +101,7 @@ void EphemeralReaper::ForgetOneAbsent() {
     return absent_.clear();
   }
   const std::string name = absent_.extract(absent_.begin()).value();
-  if (std::ranges::find(view->members, name, &MemberInfo::name) != view->members.end()) return;
+  if (view->Find(name) != nullptr) return;
   const absl::Status status = forget_(name);
   // It is unknown if it was forgotten before this start.
   if (ErrorCode(status) != codes::kMemberUnknown) Log(name, status);

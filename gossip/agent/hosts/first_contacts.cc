@@ -4,11 +4,11 @@
 #include <chrono>
 #include <functional>
 #include <random>
-#include <thread>
 
 #include "absl/strings/str_join.h"
 #include "gossip/agent/hosts/discovery_keeper.h"
 #include "gossip/agent/settings.h"
+#include "gossip/base/poller.h"
 #include "gossip/base/status_record.h"
 #include "gossip/node/contacts.h"
 #include "sotto/endpoint_text.h"
@@ -121,12 +121,11 @@ std::unique_ptr<PeerBook> OpenPeers(const AgentConfig& config, const LogSink& lo
 // It polls, because a callback of the program can delay the node's subscriptions.
 void AwaitFirstContacts(const AgentConfig& config, const Node& node) {
   if (PolicyOf(config).peers_return) return;
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(2);
-  while (std::chrono::steady_clock::now() < deadline) {
+  const Poller poller(std::chrono::seconds(2), std::chrono::milliseconds(2));
+  do {
     const Standing standing = node.View()->standing;
     if (standing.announced || standing.name_conflict) return;
-    std::this_thread::sleep_for(std::chrono::milliseconds(2));
-  }
+  } while (poller.Wait());
 }
 
 FirstContacts ChooseFirstContacts(const AgentConfig& config, uint32_t boot_number,
