@@ -22,7 +22,7 @@ constexpr std::pair<CaStep, const char*> kAdvice[] = {
     {CaStep::kMustRejoin, findings::kAdviceForMustRejoin},
 };
 
-std::string AdviceFor(const CaStatus& status) {
+std::string HostAdviceOf(const CaStatus& status) {
   std::string text;
   for (const auto& [step, advice] : kAdvice) {
     const std::vector<std::string> names = HostsAt(status, step);
@@ -69,7 +69,7 @@ std::vector<HealthNote> CaNotes(const CaStatus& status) {
     notes.back().error = ErrorCode(status.problem);
   }
   if (status.phase == CaPhase::kRotating) {
-    const std::string advice = AdviceFor(status);
+    const std::string advice = HostAdviceOf(status);
     notes.push_back(
         findings::kCaRotating.Note(advice.empty() ? findings::kAdviceForRotation : advice));
   } else if (status.phase == CaPhase::kRetiring) {
@@ -79,7 +79,7 @@ std::vector<HealthNote> CaNotes(const CaStatus& status) {
     CaStatus rejoining = status;
     std::erase_if(rejoining.hosts,
                   [](const CaStatus::Host& host) { return host.step != CaStep::kMustRejoin; });
-    notes.push_back(findings::kCaRejoinPending.Note(AdviceFor(rejoining)));
+    notes.push_back(findings::kCaRejoinPending.Note(HostAdviceOf(rejoining)));
   }
   return notes;
 }

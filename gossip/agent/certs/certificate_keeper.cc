@@ -31,7 +31,7 @@ absl::Status Refused(std::string_view why) {
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kRenewalRefused, why);
 }
 
-absl::Status WithAdvice(const absl::Status& status, std::string_view before,
+absl::Status InSentence(const absl::Status& status, std::string_view before,
                         std::string_view after) {
   if (status.ok()) return status;
   return CodedError(status.code(), ErrorCode(status),
@@ -39,7 +39,7 @@ absl::Status WithAdvice(const absl::Status& status, std::string_view before,
 }
 
 absl::Status NotStored(const absl::Status& status) {
-  return WithAdvice(status, "this node cannot store its renewed certificate: ",
+  return InSentence(status, "this node cannot store its renewed certificate: ",
                     ". Free disk space or fix the permissions; the daemon retries");
 }
 
@@ -89,7 +89,7 @@ void CertificateKeeper::Repair() {
   const absl::StatusOr<bool> must_apply = RepairFile();
   absl::Status status = must_apply.status();
   if (must_apply.value_or(false) && apply_ != nullptr) {
-    status = WithAdvice(
+    status = InSentence(
         apply_(), "this node cannot load its renewed certificate: ", ". Run `sotto config check`");
   }
   const MutexLock lock(mutex_);
@@ -117,7 +117,7 @@ absl::StatusOr<bool> CertificateKeeper::RepairFile() {
   }
   if (absl::IsNotFound(stored.status())) return false;
   if (!stored.ok()) {
-    return WithAdvice(stored.status(), "this node cannot read its renewed certificate: ",
+    return InSentence(stored.status(), "this node cannot read its renewed certificate: ",
                       ". It uses the configured one until an issuer renews that. If the "
                       "configured one is not due in `sotto certs`, delete the file");
   }
