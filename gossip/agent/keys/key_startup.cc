@@ -512,8 +512,9 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
                      ". If you restored the database on purpose and no running member can repair "
                      "it, start this node with ",
                      kRollbackVariable, "=", consent,
-                     " in its environment. Then rotate the key. In any other case, run `sotto "
-                     "explain ",
+                     " in its environment. Then rotate the key. After `sotto store take-over "
+                     "--compromised`, start it with an empty state directory instead. In any other "
+                     "case, run `sotto explain ",
                      ErrorCode(status), "`"));
   }
   KeyStartup accepting = start;

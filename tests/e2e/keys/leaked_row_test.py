@@ -279,6 +279,7 @@ class ReplicaCases:
         self.sotto("old", "keys", "rotate")
         shutil.copytree(self.root / "shop", self.root / "stolen")
         self.assertNotIn("could not check", self.respond("--compromised"))
+        self.assertRegex(refusal(), "KEY_ROLLBACK.*--compromised.*empty state directory")
         self.assertRegex(refusal(), "If you restored.*any other case.*sotto explain KEY_ROLLBACK")
         page = " ".join(self.sotto("old", "explain", "KEY_ROLLBACK").split())
         self.assertRegex(page, "--compromised.*do not accept the rollback.*empty state directory")
