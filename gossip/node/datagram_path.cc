@@ -132,7 +132,8 @@ std::vector<StatementRef> DatagramPath::Verify(const Endpoint& from, const State
   const auto distrusted = distrusted_.find(sender.subject);
   if (distrusted != distrusted_.end() && SteadyNow() < distrusted->second) return valid;
   for (const std::string& bytes : statements) {
-    StatementResult result = context_.cache().Resolve(bytes, UnixSeconds());
+    StatementResult result =
+        context_.cache().ResolveFrom(sender, context_.name(), bytes, UnixSeconds());
     if (auto* verified = std::get_if<StatementVerified>(&result)) {
       valid.push_back(std::move(verified->statement));
     } else if (const auto* needs = std::get_if<StatementNeedsCertificate>(&result)) {

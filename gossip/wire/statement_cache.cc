@@ -12,8 +12,18 @@
 #include "gossip/base/bytes.h"
 #include "gossip/base/check.h"
 #include "gossip/base/status_macros.h"
+#include "sotto/said.h"
 
 namespace sotto {
+namespace {
+
+bool IsOwnAnswerTo(std::string_view self, const Statement& statement, const Statement& sender) {
+  const auto* answer = std::get_if<SaidAnswer>(statement.said.get());
+  return answer != nullptr && answer->origin == self && statement.signer == sender.signer &&
+         statement.certificate == sender.certificate;
+}
+
+}  // namespace
 
 StatementCache::StatementCache(TrustStoreRef trust, StatementCacheOptions options,
                                std::shared_ptr<SharedCache> shared)
@@ -29,11 +39,17 @@ StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix
   return Resolve(bytes, now_unix_s, /*may_wait=*/true);
 }
 
+StatementResult StatementCache::ResolveFrom(const Statement& sender, std::string_view self,
+                                            std::string_view bytes, int64_t now_unix_s) {
+  return Resolve(bytes, now_unix_s, /*may_wait=*/true, &sender, self);
+}
+
 StatementResult StatementCache::TryResolve(std::string_view bytes, int64_t now_unix_s) {
   return Resolve(bytes, now_unix_s, /*may_wait=*/false);
 }
 
-StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix_s, bool may_wait) {
+StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix_s, bool may_wait,
+                                        const Statement* sender, std::string_view self) {
   if (const StatementRef statement = store_->FindStatement(Sha256(bytes))) {
     absl::Status why;
     if (store_->FindTrusted(statement->certificate, now_unix_s, &why)) {
@@ -51,6 +67,10 @@ StatementResult StatementCache::Resolve(std::string_view bytes, int64_t now_unix
   absl::Status why;
   const std::optional<TrustedCertificate> signer =
       store_->FindTrusted(parsed.statement.certificate, now_unix_s, &why);
+  if (signer && sender != nullptr && IsOwnAnswerTo(self, parsed.statement, *sender)) {
+    parsed.statement.group = sender->group;
+    return StatementVerified{std::make_shared<const Statement>(std::move(parsed.statement)), true};
+  }
   if (signer) return VerifyNow(std::move(parsed), *signer);
   if (!why.ok()) return StatementDropped{DropReason::kUnknownCertificate, why};
   const StatementNeedsCertificate needs{parsed.statement.certificate, parsed.statement.signer};

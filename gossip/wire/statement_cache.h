@@ -69,7 +69,12 @@ class StatementCache {
 
   // One statement from the network, byte for byte.
   StatementResult Resolve(std::string_view bytes, int64_t now_unix_s);
-  // The same, but a statement that needs a certificate is not kept. It is for a caller that keeps
+  // The same for a statement in a frame that `sender`, an Alive, has sealed for this node, `self`.
+  // The frame already proves who wrote the sender's own answer to this node, and nobody relays that
+  // answer. So its signature is not checked, and it is not remembered.
+  StatementResult ResolveFrom(const Statement& sender, std::string_view self,
+                              std::string_view bytes, int64_t now_unix_s);
+  // Like Resolve, but a statement that needs a certificate is not kept. It is for a caller that keeps
   // the bytes, fetches the certificate and tries again.
   StatementResult TryResolve(std::string_view bytes, int64_t now_unix_s);
 
@@ -107,7 +112,8 @@ class StatementCache {
   };
 
   std::shared_ptr<VerifiedStore> StoreFor(const TrustStoreRef& trust) const;
-  StatementResult Resolve(std::string_view bytes, int64_t now_unix_s, bool may_wait);
+  StatementResult Resolve(std::string_view bytes, int64_t now_unix_s, bool may_wait,
+                          const Statement* sender = nullptr, std::string_view self = {});
   StatementResult VerifyNow(UnverifiedStatement parsed, const TrustedCertificate& signer);
   void Wait(UnverifiedStatement parsed);
   std::vector<UnverifiedStatement> TakePendingFor(const Hash256& certificate);

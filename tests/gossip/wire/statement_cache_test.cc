@@ -293,6 +293,35 @@ TEST_F(StatementCacheTest, VerifiesNoResentAnswerInALargeCluster) {
   EXPECT_EQ(cache_.signatures_checked(), 0u);
 }
 
+TEST_F(StatementCacheTest, OnlyTheSendersOwnAnswerToThisNodeNeedsNoSignatureCheck) {
+  for (const auto* signer : {&gw1_, &gw2_}) SOTTO_ASSERT_OK(cache_.AddCertificate(Der(*signer), kNow));
+  const auto answer_of = [](const StatementContext& signer, const std::string& origin) {
+    const auto said = std::make_shared<const Said>(SaidAnswer{{}, origin, false, "42"});
+    return (*SignDraft({StatementKind::kAnswer, signer.name, Incarnation::Of(1, 0), {}, {}, said},
+                       signer))->bytes;
+  };
+  const StatementRef sender = Alive(gw1_);
+  const auto checks_for = [&](const std::string& bytes) {
+    const uint64_t before = cache_.signatures_checked();
+    EXPECT_TRUE(IsVerified(cache_.ResolveFrom(*sender, "self", bytes, kNow)));
+    return cache_.signatures_checked() - before;
+  };
+  const std::string direct = answer_of(gw1_, "self");
+  EXPECT_EQ(checks_for(direct), 0u);
+  EXPECT_EQ(cache_.statements(), 0u);
+  EXPECT_EQ(checks_for(answer_of(gw2_, "self")), 1u) << "the sender relays it";
+  EXPECT_EQ(checks_for(answer_of(gw1_, "gw-2")), 1u) << "this node relays it";
+  EXPECT_EQ(checks_for(Alive(gw1_, 1)->bytes), 1u);
+
+  StatementContext impostor = gw1_;
+  impostor.name = "gw-2";
+  EXPECT_EQ(Dropped(cache_.ResolveFrom(*sender, "self", answer_of(impostor, "self"), kNow)),
+            DropReason::kSemantic);
+  constexpr int64_t kAfterExpiry = kNow + int64_t{100} * 365 * 86'400;
+  EXPECT_EQ(Dropped(cache_.ResolveFrom(*sender, "self", direct, kAfterExpiry)),
+            DropReason::kUnknownCertificate);
+}
+
 // A member that says much displaces nothing of membership.
 TEST_F(StatementCacheTest, AFloodOfWordsPushesOutNoMembership) {
   StatementCacheOptions options;
