@@ -482,11 +482,11 @@ TEST_F(RosterTest, RemembersAbsentHostsAcrossARestartUntilTheirTimeIsUp) {
 TEST_F(RosterTest, AnEphemeralHostCountsOnlyWhileItIsLive) {
   using Voters = std::pair<size_t, size_t>;
   ephemeral_s_ = {{"a", 0}, {"e", 60}, {"f", 60}};
-  const Roster::CensusRef census =
+  const Roster::Census census =
       See({{"a", MemberState::kDead}, {"e", kAlive}, {"f", MemberState::kDead}});
-  EXPECT_THAT(census->live, ElementsAre("e"));
-  EXPECT_THAT(census->gone, ElementsAre("f"));
-  EXPECT_EQ(census->Voters(), Voters(1, 2));
+  EXPECT_THAT(census.live, ElementsAre("e"));
+  EXPECT_THAT(census.gone, ElementsAre("f"));
+  EXPECT_EQ(census.Voters(), Voters(1, 2));
   Start();
   ephemeral_s_.clear();
   EXPECT_THAT(See({}).dead, ElementsAre("a"));
