@@ -40,6 +40,7 @@
 #include "gossip/node/leave_status.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/node/node_internals.h"
+#include "gossip/node/view_changes.h"
 #include "sotto/coded_error.h"
 #include "sotto/endpoint_text.h"
 #include "sotto/event.h"
@@ -162,7 +163,7 @@ constexpr std::chrono::milliseconds kStopNoticeTime{400};
 std::shared_ptr<const std::atomic<bool>> SendLeaveNotice(AgentEnv& env, QueryParams query,
                                                          Instant end, bool awaits_all) {
   const std::shared_ptr<const NodeView> view = env.View();
-  const auto is_answered = std::make_shared<std::atomic<bool>>(CountLive(*view) <= 1);
+  const auto is_answered = std::make_shared<std::atomic<bool>>(CountLiving(*view) <= 1);
   const auto is_over = std::make_shared<std::atomic<bool>>(false);
   const auto on_reply = [=, self = OwnNameIn(*view)](const QueryReply& reply) {
     if (reply.from != self) *is_answered = true;

@@ -35,9 +35,7 @@ struct Asking {
 
 }  // namespace
 
-size_t CountLive(const NodeView& view) { return CountLiving(view); }
-
-bool IsLargeCluster(const NodeView& view) { return CountLive(view) > kUnpacedMembersMax; }
+bool IsLargeCluster(const NodeView& view) { return CountLiving(view) > kUnpacedMembersMax; }
 
 std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParams& params) {
   const Duration given = Duration::Millis(params.timeout.count());
@@ -48,7 +46,7 @@ std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParam
     if (!is_asked || !IsLiving(member.state)) continue;
     needed = ReplyWait(needed, member.round_trip, kNewStreamTrips);
   }
-  if (params.filter == QueryFilter()) needed += ExtraQueryTime(CountLive(view));
+  if (params.filter == QueryFilter()) needed += ExtraQueryTime(CountLiving(view));
   return std::chrono::milliseconds(std::min(needed, given + kExtraTimeMax).millis());
 }
 

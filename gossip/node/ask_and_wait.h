@@ -17,7 +17,6 @@ namespace sotto {
 
 // Whether so many members are live that they spread their answers over time (decision 0039).
 bool IsLargeCluster(const NodeView& view);
-size_t CountLive(const NodeView& view);
 
 // `params.timeout`, plus up to 5 s for far members and for a large cluster (decision 0039).
 std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParams& params);

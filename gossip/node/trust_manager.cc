@@ -21,6 +21,7 @@
 #include "gossip/node/spread_record.h"
 #include "gossip/node/statement_signer.h"
 #include "gossip/node/tls_material.h"
+#include "gossip/node/view_changes.h"
 #include "gossip/node/view_publisher.h"
 #include "gossip/wire/verified_store.h"
 #include "sotto/coded_error.h"
@@ -265,7 +266,7 @@ std::optional<std::string> TrustManager::AnswerRecordQuery(const ReceivedQuery& 
   const bool is_covered = is_same || record.Covers(query.payload);
   if (!is_same && last.starts_with(kRecordDigestPrefix)) {
     const bool is_direct =
-        FetchesRecordFromSender(context_.name(), query.id, CountLive(*views_.View()));
+        FetchesRecordFromSender(context_.name(), query.id, CountLiving(*views_.View()));
     keys_.SeekKeys(is_direct ? query.from : "");
   }
   if (!is_covered) return std::string();

@@ -294,12 +294,11 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
 
 // A member with another database has no row here, so its last answer is kept while it is down.
 KeyAnswers KeyOperations::Heard(const NodeView& view) {
-  const KeyAnswers answers = parts_.survey.Answers();
+  KeyAnswers answers = parts_.survey.Answers();
   const MutexLock lock(heard_mutex_);
-  for (const auto& [name, answer] : answers) heard_[name] = answer;
-  std::set<std::string_view> known;
-  for (const MemberInfo& member : view.members) known.insert(member.name);
-  std::erase_if(heard_, [&known](const auto& answer) { return !known.contains(answer.first); });
+  answers.merge(heard_);
+  heard_ = std::move(answers);
+  std::erase_if(heard_, [&view](const auto& answer) { return view.Find(answer.first) == nullptr; });
   return heard_;
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "gossip/node/ask_and_wait.h"
+#include "gossip/node/view_changes.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "sotto/event.h"
 #include "sotto/said.h"
@@ -18,7 +19,7 @@ constexpr int64_t kRepeatActivationMs = 30'000;
 constexpr int64_t kRepeatRemovalMs = 15'000;
 constexpr size_t kRemovedMax = 16;  // as many as a member accepts at once
 
-int64_t ExtraAskMs(const NodeView& view) { return ExtraQueryTime(CountLive(view)).millis(); }
+int64_t ExtraAskMs(const NodeView& view) { return ExtraQueryTime(CountLiving(view)).millis(); }
 
 }  // namespace
 
