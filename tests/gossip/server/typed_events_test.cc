@@ -34,7 +34,9 @@ TEST_F(SyncReportTest, ANodeWithoutALogReportsHowItsSyncsEnd) {
   SOTTO_ASSERT_OK(node);
   const auto member = Start(Options("b"));
   NodeOptions foreign = Options("c");
-  foreign.tls = Certificate("c", *CreateAuthority(kCluster, SigningKeyKind::kP256, now_ - 3'600));
+  const PemPair other_ca = *CreateAuthority(kCluster, SigningKeyKind::kP256, now_ - 3'600);
+  foreign.tls = Certificate("c", other_ca);
+  foreign.tls.ca_pem = other_ca.certificate_pem;
   const auto stranger = Start(std::move(foreign));
   SOTTO_ASSERT_OK((*node)->Join({Address(*member), Address(*stranger)}, seconds(30)));
 
