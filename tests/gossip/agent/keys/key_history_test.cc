@@ -52,7 +52,7 @@ TEST(KeyHistoryTest, KeepsTheReleasedText) {
   const std::string text =
       "orders 0 0\n"
       "lock-out 17 4 gw-2 gw-3\n"
-      "row 9f3c21aa 12\n"
+      "row 9f3c-21aa 12\n"
       "evicted-row gw-4 99 1764000000000 1\n"
       "shared-row gw-5 1764000000001\n"
       "own-row\n"
@@ -60,8 +60,8 @@ TEST(KeyHistoryTest, KeepsTheReleasedText) {
       "has-record\n"
       "lost-record\n"
       "damage the roster is missing\n"
-      "active 9f3c21aa 1764000000002\n"
-      "mark 41d077be 3 2\n";
+      "active 9f3c-21aa 1764000000002\n"
+      "mark 41d0-77be 3 2\n";
   EXPECT_EQ(FormatKeyHistory(ParseKeyHistory(text)), text);
   EXPECT_EQ(FormatKeyHistory({}), "");
 }
@@ -74,8 +74,8 @@ TEST(KeyHistoryTest, SkipsLinesThatItCannotUse) {
 
 TEST(KeyHistoryTest, TheActiveKeyHasTheLatestTime) {
   EXPECT_FALSE(KeyHistory().ActiveKey());
-  EXPECT_EQ(ParseKeyHistory("active 00000001 9\nactive 00000002 5\n").ActiveKey(), KeyId{1});
-  EXPECT_EQ(ParseKeyHistory("active 00000001 5\nactive 00000002 5\n").ActiveKey(), KeyId{2});
+  EXPECT_EQ(ParseKeyHistory("active 0000-0001 9\nactive 0000-0002 5\n").ActiveKey(), KeyId{1});
+  EXPECT_EQ(ParseKeyHistory("active 0000-0001 5\nactive 0000-0002 5\n").ActiveKey(), KeyId{2});
 }
 
 }  // namespace
