@@ -209,7 +209,12 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
   return status;
 }
 
+// A second call with the same inputs changes nothing, so Note may skip it.
 absl::Status SharingWatch::NoteMembers(const NodeView& view, const KeyRows& rows, int64_t now_ms) {
+  const auto is_gone = std::bind_front(NoLongerCounts, census_);
+  std::set<std::string> apart = apart_.names();
+  for (auto* names : {&apart, &programs_, &readers_, &takers_}) std::erase_if(*names, is_gone);
+  std::erase_if(answered_, [&](const auto& member) { return is_gone(member.first); });
   NoteBoots(view);
   std::vector<SeenMember> seen = JudgeMembers(view, rows, now_ms);
   // Whoever is in the list was learned from others since this start.
@@ -223,11 +228,7 @@ absl::Status SharingWatch::NoteMembers(const NodeView& view, const KeyRows& rows
       known_.insert(name);
     }
   }
-  std::set<std::string> apart = apart_.names();
-  const auto is_gone = std::bind_front(NoLongerCounts, census_);
   std::erase_if(seen, [&](const SeenMember& member) { return is_gone(member.name); });
-  for (auto* names : {&apart, &programs_, &readers_, &takers_}) std::erase_if(*names, is_gone);
-  std::erase_if(answered_, [&](const auto& member) { return is_gone(member.first); });
   // On a server nobody waits for who has gone.
   unsure_ = StillUnsure(is_file() ? unsure_ : std::set<std::string>(), seen);
   UpdateToAsk(seen);

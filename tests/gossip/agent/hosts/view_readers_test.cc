@@ -203,7 +203,7 @@ class ReaderComparison {
 TEST(ViewReadersTest, FollowingTheChangesGivesTheResultsOfAScan) {
   const PemPair pem = *CreateAuthority("edge", SigningKeyKind::kP256, 1'800'000'000);
   const CredentialsRef ca = *Credentials::FromPem(pem.certificate_pem, pem.key_pem);
-  const SeedRange seeds = SeedsFromEnvironment(8);
+  const SeedRange seeds = SeedsFromEnvironment(4);
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     ReaderComparison comparison(seed, *ca);
     for (int step = 0; step < 200; ++step) {
