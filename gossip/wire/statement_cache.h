@@ -74,8 +74,8 @@ class StatementCache {
   // answer. So its signature is not checked, and it is not remembered.
   StatementResult ResolveFrom(const Statement& sender, std::string_view self,
                               std::string_view bytes, int64_t now_unix_s);
-  // Like Resolve, but a statement that needs a certificate is not kept. It is for a caller that keeps
-  // the bytes, fetches the certificate and tries again.
+  // Like Resolve, but a statement that needs a certificate is not kept. It is for a caller that
+  // keeps the bytes, fetches the certificate and tries again.
   StatementResult TryResolve(std::string_view bytes, int64_t now_unix_s);
 
   // A certificate from the network, or of a TLS peer. The statements that waited for it and are now

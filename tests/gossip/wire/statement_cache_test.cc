@@ -294,7 +294,9 @@ TEST_F(StatementCacheTest, VerifiesNoResentAnswerInALargeCluster) {
 }
 
 TEST_F(StatementCacheTest, OnlyTheSendersOwnAnswerToThisNodeNeedsNoSignatureCheck) {
-  for (const auto* signer : {&gw1_, &gw2_}) SOTTO_ASSERT_OK(cache_.AddCertificate(Der(*signer), kNow));
+  for (const auto* signer : {&gw1_, &gw2_}) {
+    SOTTO_ASSERT_OK(cache_.AddCertificate(Der(*signer), kNow));
+  }
   const auto answer_of = [](const StatementContext& signer, const std::string& origin) {
     const auto said = std::make_shared<const Said>(SaidAnswer{{}, origin, false, "42"});
     return (*SignDraft({StatementKind::kAnswer, signer.name, Incarnation::Of(1, 0), {}, {}, said},
