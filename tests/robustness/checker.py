@@ -21,6 +21,8 @@ from serving import Reason, judgements
 from timeline import Exempt, Exemptions, Timeline
 from votes import votes_of
 
+_REPAIR_S = 15  # of a restored database, as docs/database.md promises
+
 
 class Violation(NamedTuple):
     machines: Sequence[str]
@@ -75,11 +77,24 @@ def nothing_crashes_or_hangs(history: History) -> Iterator[Violation]:
             yield Violation.of(command, f"`{command.words}` ended with {command.exit_code}")
 
 
+def _is_unrepaired(history: History, at: float) -> bool:
+    """Whether a restore has replaced the active key, and no member has had time to repair that."""
+    restores = [effect.at for effect in history.all(Effect)
+                if effect.change == Change.KEY_ROLLED_BACK and effect.at <= at]
+    if not restores:
+        return False
+    timeline, repair_s = Timeline(history), history.limit(_REPAIR_S, round_trips.DATABASE_POLL)
+    return all(timeline.between(lookup.at, lookup.at + repair_s).has(
+        lookup.machine, State.DOWN, State.NO_DATABASE, State.EVICTED)
+        for lookup in history.all(Lookup, max(restores)) if lookup.at + repair_s <= at)
+
+
 @invariant({State.DISK_FULL: 5, State.NO_DATABASE: 30, State.CLOCK_BEHIND: 5, State.EVICTED: 0,
             State.REMOVAL_LOST: 5})
 def daemons_start(history: History) -> Iterator[Violation]:
+    """A node refuses the older key of a restored database until a running member repairs it."""
     for end in history.all(Exit):
-        if end.code == os.EX_TEMPFAIL:
+        if end.code == os.EX_TEMPFAIL and not (end.is_rollback and _is_unrepaired(history, end.at)):
             yield Violation.of(end, "sottod exited with a temporary error")
 
 
@@ -87,8 +102,9 @@ def daemons_start(history: History) -> Iterator[Violation]:
 def daemons_start_from_the_key_cache(history: History) -> Iterator[Violation]:
     """The state of the database does not excuse a machine that has the withheld key."""
     cached = Exempt(history, {State.KEY_CACHED: 0})
-    return (violation for violation in daemons_start(history)
-            if cached.covers(violation.machines[0], violation.at, violation.until))
+    for end in history.all(Exit):
+        if end.code == os.EX_TEMPFAIL and cached.covers(end.machine, end.at, end.at):
+            yield Violation.of(end, "sottod exited with a temporary error")
 
 
 @invariant({State.EVICTED: 0})
@@ -388,6 +404,7 @@ _CAUSES = {
     "repeat the join": _Causes(_REMOVED),
     "remove database access": _Causes([Change.EVICTED]),
     "accept the rollback": _Causes([Change.REMOVAL_LOST]),
+    "accept the rollback everywhere": _Causes(),  # only a database that no member could repair
     "update the seed nodes": _Causes(_REMOVED, [Change.RESTORED, Change.LEFT]),
     "contact a member": _Causes(on_that_machine=[Change.RESTORED, Change.LEFT]),
     "rejoin": _Causes([Change.KEYS_DESTROYED, Change.NEW_CA]),
@@ -422,6 +439,8 @@ def _restore_deleted_ca_key(history: History, step: ManualStep) -> bool:
 def faults_alone_need_no_person(history: History) -> Iterator[Violation]:
     for step in history.all(ManualStep):
         if step.kind == "add the issuer" and _restore_deleted_ca_key(history, step):
+            continue
+        if step.kind == "accept the rollback everywhere" and _is_unrepaired(history, step.at):
             continue
         causes = _CAUSES[step.kind]
         if not any(effect.change in causes.anywhere

@@ -315,6 +315,23 @@ class CheckerTest(unittest.TestCase):
             Effect("h5", 9, Change.ISSUER_REVOKED), ManualStep("*", NOW, "replace the CA"),
             Effect("h0", 9, Change.LEFT), ManualStep("h0", NOW, "contact a member"))), set())
 
+    def test_only_a_restore_that_no_member_could_repair_explains_a_rollback(self):
+        restore = add(Effect(EVERY_MACHINE, 30, Change.KEY_ROLLED_BACK))
+        refusal = Exit("h0", NOW, 75, is_rollback=True)
+        step = ManualStep(EVERY_MACHINE, NOW, "accept the rollback everywhere")
+
+        def down(since, names=MEMBERS):
+            return add(*(Period(name, since, State.DOWN) for name in names))
+
+        for since in 20, 44:
+            self.assertEqual(reported(restore, down(since), add(refusal, step)), set())
+        for plants in [down(20)], [restore, down(46)], [restore, down(20, BUT_H3)]:
+            self.assertLessEqual({"daemons_start", "faults_alone_need_no_person"},
+                                 reported(*plants, add(refusal, step)))
+        self.assertEqual(reported(restore, down(20), add(Exit("h0", NOW, 75))), {"daemons_start"})
+        cached = add(refusal, Period("h0", 7, State.KEY_CACHED))
+        self.assertEqual(reported(restore, down(20), cached), {"daemons_start_from_the_key_cache"})
+
     def test_a_gap_excuses_a_lost_message(self):
         self.assertEqual(reported(change(Frame, "h0", kind="gap")), set())
 

@@ -62,6 +62,7 @@ class Change(enum.Enum):
     NEW_CA = "the machine has created a CA"
     KEYS_DESTROYED = "the machine has ordered the destruction of the old keys"
     REMOVAL_LOST = "a database restore undid an access removal"
+    KEY_ROLLED_BACK = "a database restore replaced the active key"
 
 
 class Goal(enum.Enum):
@@ -146,6 +147,7 @@ class Exit(Record):
 
     code: int
     signal: int | None = None  # None if nobody stopped it, and 0 after `sotto leave`
+    is_rollback: bool = False  # its start was refused with KEY_ROLLBACK
 
 
 @dataclass

@@ -22,6 +22,7 @@ from waiting import Failure, holds_within
 
 DNS_PORT = 7953
 NO_ANSWER = (OSError, ValueError, http.client.HTTPException, Failure)
+_ROLLBACK_ADVICE = re.compile(r"KEY_ROLLBACK.*? (SOTTO_ACCEPT_ROLLBACK=[\w-]+)")
 
 
 def _error_code(output: str) -> str:
@@ -48,6 +49,7 @@ class Machine:
         self.is_frozen = self.is_retired = self.is_reset = self.was_issuer = False
         self.asked_for_forget = False  # in the output of its last leave or reset
         self.last_error = ""  # the error code of the latest command
+        self.rollback_setting = ""  # NAME=VALUE, if the last daemon's KEY_ROLLBACK asked for one
         self._wants_drain: bool | None = None
         self.evicted_by: Machine | None = None
         self.daemon: subprocess.Popen[bytes] | None = None
@@ -304,5 +306,9 @@ class Machine:
         return None
 
     def _record_exit(self, code: int, how: int | None) -> None:
-        self._history.add(Exit(self.id, self._history.now(), code, how))
+        error = (self._cluster.log(self.id).rstrip().rpartition("\n")[2]
+                 if code == os.EX_TEMPFAIL else "")
+        advice = _ROLLBACK_ADVICE.search(error)
+        self.rollback_setting = advice[1] if advice else ""
+        self._history.add(Exit(self.id, self._history.now(), code, how, bool(advice)))
         self.daemon, self.is_frozen = None, False

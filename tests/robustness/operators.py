@@ -18,8 +18,8 @@ from backend import BACKEND_PORT
 from clients import Clients, numbers
 from deployment import MAX_MACHINES, ROOT, Deployment
 from faults import Faults
-from history import (EVERY_MACHINE, AccessRemoval, Change, Claim, EvictionConfirmed, ManualStep,
-                     Period, State, VoterChange, tag_of)
+from history import (EVERY_MACHINE, AccessRemoval, Change, Claim, Effect, EvictionConfirmed,
+                     ManualStep, Period, State, VoterChange, tag_of)
 from machine import DNS_PORT, Machine
 from schedule import BACKGROUND_COMMANDS
 from waiting import LIMIT_S, wait_for
@@ -29,6 +29,7 @@ _TIMEOUT_S = 30
 _TIMEOUT_UNDER_FAULTS_S = 5
 _WORKER_INVITATION = ("--group workers --valid 7d "
                       "--allow service:web,lock:h*,lock:job,lock:vip-web,topic:count*,event:busy")
+_ACTIVE_KEY = "SELECT KeyId FROM ClusterKeys WHERE ClusterName = 'robustness' AND State = 'ACTIVE'"
 
 
 class Operators:
@@ -440,8 +441,11 @@ class Operators:
     def db_restore(self, *_: Machine) -> None:
         if (database := self._deployment.database) and database.is_running:
             outage = self._history.begin(EVERY_MACHINE, State.NO_DATABASE)
+            active = database.query(_ACTIVE_KEY)
             database.restore()
             self._history.end(outage)
+            if database.query(_ACTIVE_KEY) != active:
+                self._history.add(Effect(EVERY_MACHINE, outage.until, Change.KEY_ROLLED_BACK))
 
     def remove_access(self, preferred: Machine) -> bool:
         """Changes the password, and confirms that for each evicted host."""

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterator
 from functools import partial
 
+import round_trips
 from checker import divergences
 from clients import numbers, resolve
 from deployment import ROOT, Deployment
@@ -14,6 +15,7 @@ from history import EVERY_MACHINE, AddressProbe, Frame, Lease, ManualStep, Perio
 from machine import Machine
 from operators import Operators
 from schedule import WORKER
+from waiting import wait_for
 
 _SELF_REPAIR_S = 20  # the person leaves the cluster alone for this long
 _BETWEEN_STEPS_S = 6
@@ -104,6 +106,10 @@ class Recovery:
         waited_s = self._history.now() - self._repairable_since
         has_waited = waited_s > _SELF_REPAIR_S * self._history.patience
         are_all_alive = all(view.alive == names for view in views.values())
+        set_up = [machine for machine in views if machine.set_up_command]
+        if has_waited and all(machine.rollback_setting and not views[machine].answers
+                              for machine in set_up):
+            yield "accept the rollback everywhere", None, partial(self._follow_rollback, set_up)
         # A host may need the key from the database to start.
         if (has_waited or are_all_alive) and "STORE_EXPOSED" in findings:
             yield from self._database_remedies(views, best)
@@ -170,6 +176,17 @@ class Recovery:
         """The machine starts with an old key, like one that was restored from a backup."""
         machine.enter(State.RETURNING)
         machine.restart("--accept-rollback")
+
+    def _follow_rollback(self, machines: list[Machine]) -> None:
+        """Does what KEY_ROLLBACK advises. The supervisors start the daemons."""
+        for machine in machines:
+            name, _, value = machine.rollback_setting.partition("=")
+            machine.host.environment[name] = value
+        wait_for("every node accepts the rollback",
+                 lambda: all(machine.api("version") for machine in machines),
+                 self._history.limit(_SELF_REPAIR_S, round_trips.DAEMON_START), 0.3)
+        self._repairable_since = self._history.now()  # no daemon ran until now
+        self._operators.rotate(self._operators.issuer(machines[0]) or machines[0])
 
     def _remove_access(self, preferred: Machine) -> None:
         self._operators.remove_access(preferred)
