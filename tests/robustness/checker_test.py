@@ -11,6 +11,7 @@ from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TAGS, AccessRemoval, Address
                      Change, Claim, Command, Demand, Effect, EvictionConfirmed, Exit, Frame, Goal,
                      History, Lease, Lookup, ManualStep, Period, Played, Published, SanitizerReport,
                      Snapshot, State, StateRead, Traffic, Usage, VoterChange, VoterView, tag_of)
+from missed_keys import unreadable_links
 from votes import Votes
 
 MEMBERS = {"h0", "h1", "h2", "h3", "h4"}
@@ -74,7 +75,9 @@ def together(*plants):
 
 
 def reported(*plants, **fields):
-    return set(checker.check(History(records=together(*plants)(correct_history()), **fields)))
+    history = History(records=together(*plants)(correct_history()), **fields)
+    history.records += unreadable_links(history)
+    return set(checker.check(history))
 
 
 def blocked(side, traffic, others=MEMBERS, at=50):
@@ -331,6 +334,35 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(reported(restore, down(20), add(Exit("h0", NOW, 75))), {"daemons_start"})
         cached = add(refusal, Period("h0", 7, State.KEY_CACHED))
         self.assertEqual(reported(restore, down(20), cached), {"daemons_start_from_the_key_cache"})
+
+    def test_only_a_lost_member_without_tcp_may_die_of_a_missed_key(self):
+        def rotated(holders):
+            def keys(lookup):
+                held = {"old", "new"} if lookup.at >= 40 and lookup.machine in holders else {"old"}
+                return dataclasses.replace(lookup, key=min(held), held_keys=held)
+
+            return lambda records: [keys(one) if isinstance(one, Lookup) else one
+                                    for one in records]
+
+        def lists_h3_as_dead(at, until):
+            return lambda records: [
+                dataclasses.replace(one, alive=BUT_H3, dead={"h3"}, served=BUT_H3)
+                if isinstance(one, Lookup) and one.machine != "h3" and at <= one.at <= until
+                else one for one in records]
+
+        away = together(add(Period("h3", 30, State.DOWN, 45)), lists_h3_as_dead(31, 45))
+        no_tcp = blocked({"h3"}, Traffic.TCP, at=44)
+        dies = change(Lookup, "h0", END, alive=BUT_H3, dead={"h3"}, served=BUT_H3,
+                      served_by_tag=by_tag(BUT_H3))
+        causes = rotated(BUT_H3), away, no_tcp
+        self.assertEqual(reported(*causes, dies, NO_LOCKS), set())
+        for plants in (*itertools.combinations(causes, 2), (rotated(MEMBERS), away, no_tcp),
+                       (rotated(BUT_H3), away, blocked({"h3"}, Traffic.TCP, {"h0"}, 44))):
+            self.assertIn("healthy_backends_are_served", reported(*plants, dies))
+        self.assertIn("healthy_backends_are_served",
+                      reported(*causes, dies, has_shared_database=True))
+        other_lost = change(Lookup, "h0", alive=BUT_H4, dead={"h4"}, served=BUT_H4)
+        self.assertIn("healthy_backends_are_served", reported(*causes, other_lost))
 
     def test_a_gap_excuses_a_lost_message(self):
         self.assertEqual(reported(change(Frame, "h0", kind="gap")), set())

@@ -170,11 +170,14 @@ class Clients:
                 return set()
             return {peer.id for peer in resolve(deployment, machine, tag)}
 
-        deployment, machine, start = self._deployment, self._machine, self._history.now()
-        rows = machine.api("members")
+        deployment, machine = self._deployment, self._machine
+        keys = [key for key in machine.api("keys") if key["held_here"]]
+        start, rows = self._history.now(), machine.api("members")
         alive, untagged, tagged = listed("alive"), served(""), {tag: served(tag) for tag in TAGS}
         self._history.add(Lookup(machine.id, start, self._history.now(), alive, untagged, tagged,
-                                 listed("suspect"), listed("dead"), listed("left", "forgotten")))
+                                 listed("suspect"), listed("dead"), listed("left", "forgotten"),
+                                 next((key["id"] for key in keys if key["seals_here"]), ""),
+                                 {key["id"] for key in keys}))
         if machine.is_in(State.RETURNING) and alive >= {
                 member.id for member in deployment.members if member.set_up_command}:
             machine.leave(State.RETURNING, if_entered_before=start)

@@ -223,6 +223,8 @@ class Lookup(Record):
     suspect: Set[str] = frozenset()
     dead: Set[str] = frozenset()
     left: Set[str] = frozenset()  # or forgotten
+    key: str = ""  # the machine encrypted with it just before; empty if it did not answer
+    held_keys: Set[str] = frozenset()
 
     @property
     def live(self) -> Set[str]:

@@ -23,6 +23,7 @@ from faults import Faults  # noqa: E402
 from history import (  # noqa: E402
     EVERY_MACHINE, History, Lease, ManualStep, Played, Published, SanitizerReport, Usage)
 from local_cluster import Cluster, Programs  # noqa: E402
+from missed_keys import unreadable_links  # noqa: E402
 from operators import Operators  # noqa: E402
 from progress import Progress  # noqa: E402
 from recovery import Recovery  # noqa: E402
@@ -123,6 +124,7 @@ def _judge(history: History, logs: pathlib.Path) -> Verdict:
     for log in logs.glob("*.log"):
         for line in _SANITIZER_REPORT.findall(log.read_text(errors="replace")):
             history.add(SanitizerReport(log.name, history.now(), line))
+    history.records += unreadable_links(history)
     (logs / "history.txt").write_text("".join(f"{record}\n" for record in history.records))
     return Verdict(
         {name: [f"at {violation.at:.1f} s: {violation}" for violation in violations]
