@@ -364,6 +364,19 @@ class CheckerTest(unittest.TestCase):
         other_lost = change(Lookup, "h0", alive=BUT_H4, dead={"h4"}, served=BUT_H4)
         self.assertIn("healthy_backends_are_served", reported(*causes, other_lost))
 
+    def test_only_a_large_document_of_a_restarted_member_needs_tcp(self):
+        def restarted(at):
+            return add(Period("h3", at, State.DOWN, at), Period("h3", at, State.STARTING, at))
+
+        large, no_tcp = add(Period("h3", 9, State.LARGE_DOCUMENT)), blocked({"h3"}, Traffic.TCP)
+        causes = restarted(49), large, no_tcp
+        self.assertEqual(reported(*causes, OMITS_H3), set())
+        for plants in (*itertools.combinations(causes, 2), (restarted(40), large, no_tcp),
+                       (restarted(NOW - 8), large, no_tcp),
+                       (restarted(49), large, blocked({"h3"}, Traffic.TCP, {"h0"})),
+                       (restarted(49), add(Period("h3", 60, State.LARGE_DOCUMENT)), no_tcp)):
+            self.assertEqual(reported(*plants, OMITS_H3), {"healthy_backends_are_served"})
+
     def test_a_gap_excuses_a_lost_message(self):
         self.assertEqual(reported(change(Frame, "h0", kind="gap")), set())
 

@@ -11,8 +11,8 @@ import time
 
 import round_trips
 from deployment import Deployment
-from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TAGS, TOPIC, AddressProbe, Command, Frame,
-                     Lease, Lookup, Published, State, StateRead, VoterView)
+from history import (EVERY_MACHINE, FORBIDDEN_LOCK, LARGE_KEY, TAGS, TOPIC, AddressProbe, Command,
+                     Frame, Lease, Lookup, Published, State, StateRead, VoterView)
 from machine import DNS_PORT, NO_ANSWER, Machine
 
 _VIRTUAL_ADDRESS = "10.77.0.100"
@@ -150,9 +150,10 @@ class Clients:
 
     def _use_state(self) -> None:
         machine = self._machine
-        documents = machine.api(f"state?prefix=n&member={machine.name}")
+        documents = machine.api(f"state?member={machine.name}")
         if not (own := next((document for document in documents if document["self"]), None)):
             return
+        machine.note_document(is_large=LARGE_KEY in own["values"])
         now, number = self._history.now(), next(numbers)
         self._history.add(StateRead(machine.id, now, int(own["values"].get("n", 0)),
                                     self._written, self._written_at))

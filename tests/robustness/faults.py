@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable
 
 from deployment import DATABASE, MAX_MACHINES, Deployment
-from history import EVERY_MACHINE, Block, Period, State, Traffic
+from history import EVERY_MACHINE, LARGE_KEY, Block, Period, State, Traffic
 from local_cluster import GOSSIP_PORT
 from machine import Machine
 
@@ -136,8 +136,8 @@ class Faults:
         def send() -> None:
             number = next(counter)
             machine.api("event", {"name": "busy", "payload": f"{number:0200}"})
-            if number % 20 == 0:
-                machine.api("state", {"set": {"busy": f"{number:08000}"}})
+            if number % 20 == 0 and machine.api("state", {"set": {LARGE_KEY: f"{number:08000}"}}):
+                machine.note_document(is_large=True)
 
         self._deployment.repeat(send, 0.04, healed.is_set)
         self.on_heal(healed.set)

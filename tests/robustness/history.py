@@ -15,6 +15,7 @@ from typing import TextIO, TypeVar
 EVERY_MACHINE = "*"
 TOPIC = "count"  # also the prefix of the other topic
 FORBIDDEN_LOCK = "forbidden"  # for a limited machine
+LARGE_KEY = "busy"  # its value in the member state is larger than a datagram
 TAGS = ("zone0", "zone1", "zone2", "zone3")
 
 
@@ -31,6 +32,7 @@ class State(enum.Enum):
     CHECK_FAILS = "the backend accepts connections, but fails its check"
     DRAINED = "the backend is drained"
     DRAIN_PENDING = "a drain or its end is not confirmed yet"
+    LARGE_DOCUMENT = "the member state does not fit in a datagram"
     DISK_FULL = "the disk is full"
     CLOCK_BEHIND = "the clock is behind, so certificates are not valid yet"
     NO_DATABASE = "the database is unreachable, or is being restored"

@@ -82,6 +82,13 @@ class Machine:
     def is_in(self, state: State) -> bool:
         return state in self._periods
 
+    def note_document(self, is_large: bool) -> None:
+        """Writers report too, because a daemon that is not ready answers no read."""
+        if not is_large:
+            self.leave(State.LARGE_DOCUMENT)
+        elif not self.is_in(State.LARGE_DOCUMENT):
+            self.enter(State.LARGE_DOCUMENT)
+
     def record(self, change: Change) -> None:
         self._history.add(Effect(self.id, self._history.now(), change))
 

@@ -24,6 +24,7 @@ _DISCOVERY_S = 60
 _NOT_READY_S = 10
 _PROBE_S = 4
 _STALE_AFTER_RETURN_S = 10
+_OLD_DOCUMENT_S = 10  # after its owner has restarted
 _LOOK_BACK_S = 50
 _MARGIN_S = 3
 _SETTLE_S = 1.5
@@ -107,6 +108,8 @@ class _Series:
         self._has_discovery = history.has_shared_database
         self._reconnect_s = _RECONNECT_S + round_trips.RECONNECT * history.round_trip_s
         self._probe_s = _PROBE_S + round_trips.BACKEND_PROBE * history.round_trip_s
+        self._sync_s = history.limit(_MARGIN_S, round_trips.RECONNECT)
+        self._unsynced_since = self._syncable_since = math.inf
         self._has_http_checks = history.has_http_checks
         if history.has_http_checks:
             self._probe_s += round_trips.BACKEND_CHECK * history.round_trip_s
@@ -125,6 +128,7 @@ class _Series:
         self._has_answered = not moment.state.has(self._node, State.STARTING) and (
             self._has_answered or bool(lookup.served))
         self._track_reach(moment)
+        self._track_sync(moment)
         reason, within_s = self._expect(moment)
         if reason != self._reason:
             self._is_enforced &= (self._reason, reason) == (Reason.HEALTHY, Reason.NOT_DEAD_YET)
@@ -173,6 +177,25 @@ class _Series:
         if state.has(self._node, State.STARTING):
             self._has_reached = self._has_stored_reach
 
+    def _track_sync(self, moment: _Moment) -> None:
+        """Notes a start of the backend's daemon, until the node has had time for a sync."""
+        state, ends, now = moment.state, (self._node, self._backend), moment.lookup.at
+        if state.has(self._backend, State.STARTING) and self._node != self._backend:
+            self._unsynced_since = moment.since
+        can_sync = not any(state.has(end, *_CANNOT_CONNECT) for end in ends) and any(
+            all(state.has_tcp(end, source) for end in ends)
+            for source in moment.members if not state.has(source, *_CANNOT_CONNECT))
+        self._syncable_since = min(self._syncable_since, now) if can_sync else math.inf
+        if now >= self._syncable_since + self._sync_s:
+            self._unsynced_since = math.inf
+
+    def _may_lack_document(self, moment: _Moment) -> bool:
+        """A large document needs TCP, and the node drops that of the previous process."""
+        due = self._unsynced_since + self._sync_s
+        return (moment.lookup.until >= self._unsynced_since + _OLD_DOCUMENT_S
+                and self._syncable_since == math.inf
+                and self._timeline.between(due, due).has(self._backend, State.LARGE_DOCUMENT))
+
     def _expect(self, moment: _Moment) -> Expectation:
         state, node, backend = moment.state, self._node, self._backend
         views = moment.lookup, moment.following
@@ -184,6 +207,9 @@ class _Series:
                       and not state.has(backend, State.DRAIN_PENDING))
         if is_drained and self._reason == Reason.DRAINED and self._is_enforced:
             return Expectation(Reason.DRAINED)  # also after the backend's death
+        if backend in moment.lookup.live and self._may_lack_document(moment):
+            self._healthy_at = -math.inf  # it cannot serve a stale instance either
+            return Expectation()
         if self._is_connected(moment):
             has_tcp = state.has_tcp(node, backend)
             if is_drained and has_tcp and backend in moment.lookup.alive:
