@@ -52,7 +52,7 @@ class Roster {
  public:
   // A full member table, and as many hosts again that the table no longer shows.
   static constexpr size_t kHostsMax = 2 * ProtocolOptions().members_max;
-  // A roster with more hosts waits this long before it stores a death, a leave or an absence time.
+  // A roster with more hosts waits this long before it stores a leave or an absence time.
   static constexpr size_t kPromptHostsMax = 1'000;
   static constexpr Duration kSaveDelay = Duration::Minutes(1);
 

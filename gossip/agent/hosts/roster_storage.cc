@@ -15,19 +15,17 @@ constexpr int64_t kAbsenceStepMs = 600'000;
 
 int64_t RoundAbsence(int64_t ms) { return ms / kAbsenceStepMs * kAbsenceStepMs; }
 
-// Whether `now` only adds absence times, deaths and leaves to `before`. After a crash, the node
-// learns those again from the members, or from its wait for the hosts.
-bool OnlyHostsWentDown(const RosterFile& before, RosterFile now) {
+// Whether `now` only adds absence times and leaves to `before`. After a crash, the members report
+// those leaves again. A death must not wait, because its handlers would run a second time.
+bool OnlyHostsLeftOrAged(const RosterFile& before, RosterFile now) {
   for (auto& [name, host] : now.hosts) {
     const auto found = before.hosts.find(name);
     if (found == before.hosts.end()) return false;
     const RosterFile::Host& old = found->second;
     host.absent_ms = old.absent_ms;
-    if (!old.is_live || host.is_live || host.state == RosterFile::State::kForgotten) continue;
+    if (!old.is_live || host.state != RosterFile::State::kLeft) continue;
     host.is_live = true;
     host.state = old.state;
-    host.was_declared_dead = old.was_declared_dead;
-    host.died_unix_ms = old.died_unix_ms;
     host.left_from = old.left_from;
   }
   for (auto& [name, tombstone] : now.tombstones) {
@@ -131,7 +129,7 @@ Roster::Host& Roster::Edit(const std::string& name) {
 void Roster::ScheduleSave() {
   RosterFile now = ToFile(std::exchange(edited_, {}));
   if (now != compared_) {
-    const bool may_wait = hosts_.size() > kPromptHostsMax && OnlyHostsWentDown(compared_, now);
+    const bool may_wait = hosts_.size() > kPromptHostsMax && OnlyHostsLeftOrAged(compared_, now);
     save_at_ = std::min(save_at_, may_wait ? updated_ + kSaveDelay : Instant());
   }
   now.hosts.clear();

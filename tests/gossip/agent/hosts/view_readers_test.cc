@@ -256,7 +256,7 @@ TEST_F(RosterCostTest, ASmallRosterStoresALeaveAtOnce) {
 TEST_F(RosterCostTest, ALargeRosterStoresALeaveWithinAMinuteOrAtTheStop) {
   Start(Roster::kPromptHostsMax + 1);
   Leave();
-  table_.Set("h0002", MemberState::kDead);
+  table_.Set("h0002", MemberState::kLeft);
   RunFor(Duration::Seconds(59));
   EXPECT_FALSE(IsLeaveStored());
   EXPECT_FALSE(readers_.roster->IsSaveDue(table_.now));
@@ -264,14 +264,14 @@ TEST_F(RosterCostTest, ALargeRosterStoresALeaveWithinAMinuteOrAtTheStop) {
   RunFor(Duration::Seconds(1));
   EXPECT_TRUE(IsLeaveStored());
 
-  table_.Set("h0003", MemberState::kDead);
+  table_.Set("h0003", MemberState::kLeft);
   RunFor(Duration::Seconds(1));
-  EXPECT_THAT(readers_.File(), Not(HasSubstr("h0003 0 1 0 0 3 dead")));
+  EXPECT_THAT(readers_.File(), Not(HasSubstr("h0003 1 ")));
   SOTTO_EXPECT_OK(readers_.roster->Save());
-  EXPECT_THAT(readers_.File(), HasSubstr("h0003 0 1 0 0 3 dead"));
+  EXPECT_THAT(readers_.File(), HasSubstr("h0003 1 "));
 }
 
-TEST_F(RosterCostTest, ALargeRosterStoresNewHostsReturnsAndTombstonesAtOnce) {
+TEST_F(RosterCostTest, ALargeRosterStoresNewHostsReturnsDeathsAndTombstonesAtOnce) {
   Start(Roster::kPromptHostsMax + 2);
   table_.Set("new", MemberState::kAlive);
   RunFor(Duration::Seconds(1));
@@ -280,6 +280,9 @@ TEST_F(RosterCostTest, ALargeRosterStoresNewHostsReturnsAndTombstonesAtOnce) {
   table_.Set("h0001", MemberState::kAlive, 4);
   RunFor(Duration::Seconds(1));
   EXPECT_EQ(ParseRoster(readers_.File()).hosts.at("h0001").boot, 4U);
+  table_.Set("h0002", MemberState::kDead);
+  RunFor(Duration::Seconds(1));
+  EXPECT_TRUE(ParseRoster(readers_.File()).hosts.at("h0002").was_declared_dead);
   table_.Set("h0002", MemberState::kForgotten);
   RunFor(Duration::Seconds(1));
   EXPECT_TRUE(ParseRoster(readers_.File()).tombstones.contains("h0002"));
