@@ -155,6 +155,12 @@ bool StaleProber::Observe(Instant now) {
   const size_t restored = restored_.size();
   DropRestored(*state_, now);
   const std::set<std::string> known_dead = std::exchange(known_dead_, ListKnownDead());
+  // The roster can learn that such a member has left, without any change of the view or the state.
+  const auto is_listed = [&](const StoredInstance& one) {
+    return IsListedDead(one.instance.member, now);
+  };
+  const auto listed = std::exchange(listed_dead_, std::ranges::count_if(restored_, is_listed));
+  must_update_ |= listed != listed_dead_;
   const bool has_reached = reached_.Advance(*view_);
   has_unstored_ |= has_reached;
   must_update_ |= known_dead != known_dead_ || has_reached;

@@ -114,6 +114,7 @@ class StaleProber final : public Reconciler {
   std::shared_ptr<const NodeView> view_;
   std::vector<std::string> awaited_;  // see Roster::Awaited
   std::set<std::string> known_dead_;  // see StaleSet
+  ptrdiff_t listed_dead_ = 0;         // of `restored_`
   bool is_alone_ = false;
   ViewCursor counted_;
   MemberCounts counts_;                    // of `view_`
