@@ -86,10 +86,10 @@ std::vector<SettingPage> SettingPages() {
     pages.push_back({std::string(spec.key), FallbackOf(spec), ValuesOf(spec), MeaningOf(spec),
                      spec.reloadable});
   }
-  pages.push_back(
-      {std::string(kServiceKey), "none",
-       "tables: name, port, id, address, weight, labels, tags, check",
-       "services that this node offers; add one [[service]] section for each instance", true});
+  pages.push_back({std::string(kServiceKey), "none",
+                   "tables: name, port, id, address, weight, labels, tags, check",
+                   "services that this node offers; add one [[service]] section for each instance",
+                   true});
   pages.push_back(
       {std::string(kHandlerKey), "none", "tables: on, run, timeout, queue, batch, history",
        "programs to run on events; add one [[handler]] section for each program", true});
