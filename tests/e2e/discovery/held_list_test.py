@@ -43,13 +43,16 @@ class LastInstanceTest(DiscoveryCase):
 
     def test_a_drain_a_removal_and_a_reset_empty_the_list(self):
         self.render(LIST + BRANCH)
+        # The renderer rightly warns if it starts before the first instance arrives.
+        wait_for("the first write is logged", lambda: "Wrote" in self.log("render"))
+        start = self.log("render")
         self.cluster.run(1, "services", "drain", "web")
         self.expect("none")
         self.cluster.run(1, "services", "undrain", "web")
         self.expect("n2")
         self.cluster.run(1, "services", "rm", "web")
         self.expect("none")
-        self.assertNotIn("warning", self.log("render"))
+        self.assertNotIn("warning", self.log("render").removeprefix(start))
         self.offer()
         self.expect("n2")
         self.cluster.local(1, "--config", self.cluster.config(1), "reset", "--yes")
