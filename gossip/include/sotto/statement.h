@@ -1,10 +1,10 @@
 // A signed statement about a member, as the core sees it: verified, immutable, relayed byte for
 // byte.
 //
-// The shell makes statements (from the network after their signature passed, or from a draft that
-// the core asked it to sign); the core compares them, keeps them and hands them on, and never looks
-// into `bytes`. Ownership: shared and const; one statement may sit in the tables of many nodes at
-// once.
+// The shell makes statements (from the network once it has proven their signer, or from a draft
+// that the core asked it to sign); the core compares them, keeps them and hands them on, and never
+// looks into `bytes`. Ownership: shared and const; one statement may sit in the tables of many
+// nodes at once.
 #ifndef SOTTO_GOSSIP_INCLUDE_SOTTO_STATEMENT_H_
 #define SOTTO_GOSSIP_INCLUDE_SOTTO_STATEMENT_H_
 
