@@ -1,6 +1,6 @@
 """Measures what one change costs a real daemon among simulated members, each with one service.
 
-With --previous, a daemon of that release runs beside today's, among members of its own. Both sets
+With --previous, a daemon of that release runs beside today's, in a separate cluster. Both sets
 of programs must come from the same kind of build.
 """
 
